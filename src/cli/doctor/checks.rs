@@ -210,9 +210,7 @@ fn cgroups(facts: &Facts) -> Check {
     match (engine.cgroup_version.as_str(), engine.host.cgroup_driver.as_str()) {
         (_, "none") => check(Verdict::Fail, saw)
             .fix("let the engine manage control groups: run it as root, or delegate them to its user (systemd: Delegate=yes)"),
-        ("1", _) => check(Verdict::Ok, saw),
-        ("2", _) => check(Verdict::Warn, format!("{saw}: one control plane was tested, whole joins only on v1"))
-            .fix("try `joinder run join/first`; if a node does not boot, start the kernel with systemd.unified_cgroup_hierarchy=0"),
+        ("1" | "2", _) => check(Verdict::Ok, saw),
         _ => not_known("the engine does not say"),
     }
 }
@@ -395,7 +393,6 @@ mod tests {
             ("engine", Verdict::Fail, Facts { engine: None, trouble: "cannot reach it: no\nhint: start it".into(), ..well() }, "start it"),
             ("engine", Verdict::Warn, engine_with(|e| e.host.rootless = true), "DOCKER_HOST"),
             ("cgroups", Verdict::Fail, engine_with(|e| e.host.cgroup_driver = "none".into()), "Delegate"),
-            ("cgroups", Verdict::Warn, engine_with(|e| e.cgroup_version = "2".into()), "unified_cgroup_hierarchy"),
             ("capabilities", Verdict::Fail, Facts { capabilities: Some(!(1 << 21)), ..well() }, "--cap-add"),
             ("/dev/kmsg", Verdict::Fail, Facts { kmsg: Some(false), ..well() }, "mknod"),
             (
