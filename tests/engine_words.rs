@@ -3,19 +3,25 @@
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 use joinder::engine::api::Subnet;
 use joinder::engine::deadline::Deadline;
 use joinder::engine::docker::DockerEngine;
 use joinder::engine::label::Labels;
 use joinder::engine::{ContainerSpec, Fault, NetworkSpec, Runtime, RuntimeError};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use tempfile::TempDir;
 
 /// Method, part of the path, status, body.
 type Answer = (&'static str, &'static str, u16, &'static str);
+
+/// In place of a status: the answer begins with its body, and then nothing follows.
+const NEVER_ENDS: u16 = 0;
 
 /// What an engine says that has nothing and is asked nothing hard.
 const EMPTY: &[Answer] = &[
@@ -51,15 +57,19 @@ impl Scripted {
     }
 
     fn joinder(&self, args: &[&str]) -> Output {
-        let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
+        self.command(args).output().expect("joinder starts")
+    }
+
+    fn command(&self, args: &[&str]) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_joinder"));
+        command
             .args(args)
             .current_dir(self.dir.path())
             .env("DOCKER_HOST", &self.host)
             .env("HOME", self.dir.path())
             .env_remove("ARTIFACTS")
-            .env_remove("KUBECONFIG")
-            .output();
-        output.expect("joinder starts")
+            .env_remove("KUBECONFIG");
+        command
     }
 }
 
@@ -86,6 +96,13 @@ fn answer(stream: &UnixStream, script: &[Answer]) {
     let _ = reader.read_exact(&mut body);
     let found = script.iter().find(|(m, part, ..)| *m == method && path.split('?').next().is_some_and(|path| path.ends_with(part)));
     let (status, body) = found.map_or((404, r#"{"message":"page not found"}"#), |(_, _, status, body)| (*status, *body));
+    if status == NEVER_ENDS {
+        let mut stream = stream;
+        let _ = write!(stream, "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n{body}");
+        // until the client hangs up
+        let _ = reader.read_line(&mut line);
+        return;
+    }
     let head =
         format!("HTTP/1.1 {status} X\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: {}\r\n\r\n", body.len());
     let mut stream = stream;
@@ -164,6 +181,42 @@ async fn an_engine_that_is_too_old_is_told_so() {
     assert!(text(&output).contains("it speaks API 1.40") && text(&output).contains("joinder needs Docker 20.10"), "{}", text(&output));
 }
 
+#[tokio::test]
+async fn a_pull_ends_wherever_the_registry_hangs() {
+    for said in ["", "{\"status\":\"Pulling fs layer\",\"id\":\"a\"}\n", "{\"status\":\"Downloading\",\"id\":\"a\"}\n"] {
+        let scripted = Scripted::new(&[("POST", "/images/create", NEVER_ENDS, said)]);
+        let engine = Deadline::new(Arc::new(DockerEngine::at(&scripted.host).await.expect("it answers")));
+        let mut progress = |_| ();
+        let skip_time = async {
+            tokio::time::sleep(Duration::from_millis(500)).await;
+            tokio::time::pause();
+        };
+        let (pulled, ()) = tokio::join!(engine.pull("none:1", &mut progress), skip_time);
+        tokio::time::resume();
+        assert_eq!(pulled.expect_err("it hangs").said, "no data for 3m00s", "{said}");
+    }
+}
+
+#[test]
+fn a_signal_during_a_pull_is_recorded_as_the_exit_code() {
+    let engine = Scripted::new(&[("POST", "/images/create", NEVER_ENDS, "")]);
+    let mut run = engine.command(&["run", "join/first", "--artifacts", "out"]).stderr(Stdio::piped()).spawn().expect("joinder starts");
+    let mut lines = BufReader::new(run.stderr.take().expect("piped")).lines().map_while(Result::ok);
+    assert!(lines.any(|line| line.contains("pulling")));
+    kill(Pid::from_raw(run.id().cast_signed()), Signal::SIGTERM).expect("sent");
+    assert_eq!(run.wait().expect("it ends").code(), Some(143));
+    let events = std::fs::read_to_string(engine.dir.path().join("out/events.jsonl")).expect("written");
+    assert!(events.contains(r#""exit":143"#), "{events}");
+}
+
+#[test]
+fn an_image_that_is_too_old_is_refused() {
+    const OLD: &str = r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.21.1"}}}"#;
+    let output = Scripted::new(&[("GET", "/images/mine/json", 200, OLD)]).joinder(&["run", "join/first", "--image", "mine"]);
+    assert_eq!(output.status.code(), Some(4), "{}", text(&output));
+    assert!(text(&output).contains("with the image mine:1: kubeadm 1.21.1 is too old"), "{}", text(&output));
+}
+
 #[test]
 fn an_image_that_is_not_there_is_exit_4_with_the_command_that_builds_it() {
     let engine = Scripted::new(&[]);
@@ -171,7 +224,7 @@ fn an_image_that_is_not_there_is_exit_4_with_the_command_that_builds_it() {
         (&["create", "cluster"][..], "page not found\nhint: let the engine reach a registry, or build an image: joinder build node-image"),
         (
             &["create", "cluster", "--image", "none:1"],
-            "no image \"none:1\" in the container engine, and it cannot be pulled: page not found\nhint: joinder build node-image",
+            "no image \"none:1\" in the container engine, and it cannot be pulled: page not found\nhint: check the name; if the registry needs a login, run `docker pull none:1` first; or build an image: joinder build node-image",
         ),
     ] {
         let output = engine.joinder(args);

@@ -185,7 +185,7 @@ async fn execute(
             break;
         }
     }
-    let exit = broken.as_ref().map_or_else(|| Exit::of(&whole, signals.caught()), |Failure(exit, _)| *exit);
+    let exit = broken.as_ref().map_or_else(|| Exit::of(&whole, signals.caught()), |Failure(exit, _)| signals.or(*exit));
     let exit = if style == OutputStyle::Kinder { exit.as_kinder() } else { exit };
     let took = Stamp::now().since(began);
     if let Some(cost) = Cost::of_joinder().filter(|_| args.verbose) {

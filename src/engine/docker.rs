@@ -314,12 +314,11 @@ impl Runtime for DockerEngine {
         let mut layers = BTreeMap::new();
         let (mut latest, mut moved) = (BTreeMap::new(), Instant::now());
         loop {
-            let is_downloading =
-                latest.values().any(|(status, _): &(Option<String>, Option<i64>)| status.as_deref() == Some("Downloading"));
+            let statuses: Vec<&str> = latest.values().filter_map(|(status, _): &(Option<String>, Option<i64>)| status.as_deref()).collect();
             // if a registry stops in the middle of a layer, Docker waits, and some versions report the same number of bytes again and again
             let next = tokio::select! {
                 next = said.try_next() => next?,
-                () = sleep_until(moved + extended(IDLE_PULL)), if is_downloading => {
+                () = sleep_until(moved + extended(IDLE_PULL)), if waits_for_registry(&statuses) => {
                     return Err(failed(Fault::Late, format!("no data for {}", human(extended(IDLE_PULL)))));
                 }
             };
@@ -342,6 +341,12 @@ impl Runtime for DockerEngine {
         let options = query::RemoveImageOptions { force: false, noprune: false, ..Default::default() };
         gone(self.api.remove_image(name, Some(options), None).await.map(drop))
     }
+}
+
+/// Does a pull need data from the registry, by the last status of each layer? Unpacking can be silent for minutes.
+fn waits_for_registry(statuses: &[&str]) -> bool {
+    let has_no_layers_yet = statuses.iter().all(|status| status.starts_with("Pulling from"));
+    has_no_layers_yet || statuses.iter().any(|status| ["Pulling fs layer", "Downloading"].contains(status))
 }
 
 fn filters(labels: &[String]) -> Option<HashMap<String, Vec<String>>> {

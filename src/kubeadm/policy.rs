@@ -1,4 +1,4 @@
-//! What differs between versions of kubeadm. For etcd that is in `upstream/etcd.rs`; `spec/version.rs` compares versions for workflows.
+//! What differs between versions of kubeadm. For etcd that is in `upstream/etcd.rs`; `workflow/value/version.rs` compares versions for workflows.
 
 use semver::Version;
 
@@ -16,10 +16,13 @@ impl Policy {
     /// The rules for `v1.36.3` or `1.36.3`.
     ///
     /// # Errors
-    /// When that is no version.
+    /// If that is not a version, or one that is too old.
     pub fn of(version: &str) -> Result<Self, String> {
         let version = Version::parse(version.trim().trim_start_matches('v'))
             .map_err(|e| format!("{version:?} is not a Kubernetes version such as v1.36.3: {e}"))?;
+        if (version.major, version.minor) < (1, 22) {
+            return Err(format!("kubeadm {version} is too old to read joinder's configuration; use Kubernetes 1.22 or newer"));
+        }
         Ok(Self { version, v1beta4: None })
     }
 

@@ -72,7 +72,7 @@ pub enum ImageError {
         source: WaitError,
     },
     /// A stop was requested. Finished stages stay in the cache.
-    #[error("stopped while building: {stage}")]
+    #[error("stopped during: {stage}")]
     Stopped {
         /// The stage that was being built.
         stage: String,

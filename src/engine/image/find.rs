@@ -160,10 +160,11 @@ pub async fn named(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Say<'_>
         Err(ImageError::Source { why, .. }) => {
             let there: Vec<String> = node_images(runtime).await?.iter().map(|image| reference(image).to_owned()).collect();
             let hint = if there.is_empty() {
-                "joinder build node-image".to_owned()
+                "build an image: joinder build node-image".to_owned()
             } else {
                 format!("use a node image that is there: {}", there.join(", "))
             };
+            let hint = format!("check the name; if the registry needs a login, run `docker pull {name}` first; or {hint}");
             Err(missing(&format!("image {name:?}"), &format!(", and it cannot be pulled: {why}"), &hint))
         }
         found => found,
