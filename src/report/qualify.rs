@@ -49,11 +49,11 @@ pub enum Side {
 /// The worst finding of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Finding {
-    /// A test fails only with the new version.
+    /// A test does worse with the new version.
     Worse,
-    /// No test fails only with the new version.
+    /// No test does worse with the new version.
     Nothing,
-    /// No test has finished.
+    /// No test has finished, or a failure has not been compared yet.
     Unknown,
 }
 
@@ -77,6 +77,8 @@ pub struct Comparison {
     /// The most valuable first.
     tests: Vec<Test>,
     rounds: Vec<Entry>,
+    /// What could not be read of the ledgers.
+    skipped: Vec<String>,
 }
 
 /// The rounds of one test with one version.
@@ -91,6 +93,17 @@ struct Seen<'a> {
 impl Seen<'_> {
     fn conclusive(&self) -> usize {
         self.passed + self.failed.len()
+    }
+
+    /// A round that failed in another way than all of `old`.
+    fn new_failure(&self, old: &Self) -> Option<&Entry> {
+        self.failed.iter().copied().find(|new| !old.failed.iter().any(|old| fail_alike(new, old)))
+    }
+
+    /// Does it fail in another way than `old`, or at least three times as often?
+    fn is_worse_than(&self, old: &Self) -> bool {
+        let more_often = self.failed.len() >= ROUNDS && self.failed.len() * old.conclusive() >= 3 * old.failed.len() * self.conclusive();
+        more_often || self.new_failure(old).is_some()
     }
 
     /// `failed in 2 of 3 rounds`.
@@ -111,10 +124,17 @@ fn failure(round: &Entry) -> Option<&Reason> {
     round.known.first().or(real.filter(|_| round.outcome == Outcome::Failed))
 }
 
+/// Did the same check fail? A known failure only names its task.
+fn fail_alike(one: &Entry, other: &Entry) -> bool {
+    let parts = if one.known.is_empty() && other.known.is_empty() { 2 } else { 1 };
+    let [one, other] = [one, other].map(|round| failure(round).map(|reason| reason.check.split(" / ").take(parts).collect::<Vec<_>>()));
+    one == other
+}
+
 impl Comparison {
     /// A comparison without rounds.
     pub fn new(new: String, old: String, tests: Vec<Test>) -> Self {
-        Self { new, old, tests, rounds: Vec::new() }
+        Self { new, old, tests, rounds: Vec::new(), skipped: Vec::new() }
     }
 
     /// Reads the rounds again. Returns what was left out, and why.
@@ -122,9 +142,8 @@ impl Comparison {
     /// # Errors
     /// If a file cannot be read.
     pub fn read(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
-        let (rounds, doubts) = ledger::read(ledgers)?;
-        self.rounds = rounds;
-        Ok(doubts)
+        (self.rounds, self.skipped) = ledger::read(ledgers)?;
+        Ok(self.skipped.clone())
     }
 
     /// The version of this side.
@@ -194,11 +213,13 @@ impl Comparison {
         let mut groups: BTreeMap<Group, Vec<&Test>> = BTreeMap::new();
         self.tests.iter().for_each(|test| groups.entry(self.group(test)).or_default().push(test));
         let count = |group| groups.get(&group).map_or(0, Vec::len);
+        let not_compared = groups.get(&Group::Open).into_iter().flatten().any(|test| !self.seen(test, Side::New).failed.is_empty());
         let (finding, verdict) = match count(Group::Worse) {
             0 if count(Group::Open) == self.tests.len() => (Finding::Unknown, "No test has finished.".to_owned()),
+            0 if not_compared => (Finding::Unknown, format!("A test fails with {new} and has no result with {old} yet.")),
             0 => (Finding::Nothing, "No new problem was found.".to_owned()),
-            1 => (Finding::Worse, format!("1 test fails with {new} and not with {old}.")),
-            n => (Finding::Worse, format!("{n} tests fail with {new} and not with {old}.")),
+            1 => (Finding::Worse, format!("1 test does worse with {new} than with {old}.")),
+            n => (Finding::Worse, format!("{n} tests do worse with {new} than with {old}.")),
         };
         let open = match count(Group::Open) {
             0 => String::new(),
@@ -208,6 +229,9 @@ impl Comparison {
             "# Kubernetes {new} compared with {old}\n\n**{verdict}**{open}\n\nEach test creates a real cluster with kubeadm and watches its \
              etcd while control planes join, fail, recover or are upgraded.\n"
         );
+        for skipped in &self.skipped {
+            let _ = writeln!(text, "\nWarning: {}", markdown(skipped));
+        }
         for (group, tests) in &groups {
             let title = match group {
                 Group::Worse => format!("New problems in {new}"),
@@ -230,8 +254,8 @@ impl Comparison {
             (true, true) => Group::Passed,
             (true, false) => Group::Fixed,
             _ if old.conclusive() == 0 && !test.is_upgrade => Group::Open,
-            (false, true) => Group::Worse,
-            (false, false) => Group::Both,
+            _ if new.is_worse_than(&old) => Group::Worse,
+            _ => Group::Both,
         }
     }
 
@@ -245,7 +269,8 @@ impl Comparison {
         }
         let old_words = if test.is_upgrade { String::new() } else { format!("; {}: {}", self.old, old.words()) };
         let mut text = format!("- **{what}**\n  - {}: {}{old_words}\n", self.new, new.words());
-        if let Some((round, why)) = new.failed.first().or(old.failed.first()).and_then(|round| Some((round, failure(round)?))) {
+        let shown = new.new_failure(&old).or(new.failed.first().or(old.failed.first()).copied());
+        if let Some((round, why)) = shown.and_then(|round| Some((round, failure(round)?))) {
             let issue = why.check.split_once(KNOWN_BAD).map(|(_, issue)| format!("known as `{issue}`: ")).unwrap_or_default();
             let command = [&["joinder", "run", &test.workflow, "--image", &round.image].map(str::to_owned)[..], &test.options].concat();
             let _ = writeln!(text, "  - {issue}{}\n  - `{}`", markdown(&cut(&why.saw, ERROR)), shell::line(&command));
@@ -300,6 +325,7 @@ mod tests {
         Passes(u64),
         KnownBug,
         Fails,
+        LosesWrites,
         TooBusy,
     }
     use Showed::*;
@@ -320,6 +346,7 @@ mod tests {
                 Passes(_) => ("passed", json!([]), json!([])),
                 KnownBug => ("passed", json!([]), why("join / known bad: kubernetes#1", "task \"join\" failed: <tocommit>")),
                 Fails => ("failed", why("join", "etcd|mvcc: no space"), json!([])),
+                LosesWrites => ("failed", why("join / lostWrites", "3 lost"), json!([])),
                 TooBusy => ("inconclusive", why("join / promotion", "busy"), json!([])),
             };
             let joins = if let Passes(joins) = showed { *joins } else { 9_000 };
@@ -369,6 +396,35 @@ mod tests {
         assert_eq!(all(old().chain([("join/parallel", NEW, Passes(1))]).collect()).next(&[]), Some((0, Side::Old)));
         let enough = (0..TIMED).flat_map(|_| [("join/parallel", NEW, Passes(1)), ("join/parallel", OLD, Passes(1))]);
         assert_eq!(all(old().chain(enough).collect()).next(&[]), None);
+    }
+
+    #[test]
+    fn a_failure_of_the_old_version_only_excuses_the_same_one() {
+        for (at, (new, old, finding)) in [
+            (vec![Fails], vec![Fails], Finding::Nothing),
+            (vec![Fails], vec![KnownBug], Finding::Nothing),
+            (vec![Fails, Fails, Passes(1)], vec![Fails, Passes(1), Passes(1)], Finding::Nothing),
+            (vec![Fails, LosesWrites], vec![Fails], Finding::Worse),
+            (vec![Fails, Fails, Fails], vec![Fails, Passes(1), Passes(1)], Finding::Worse),
+            (vec![Fails], vec![], Finding::Unknown),
+        ]
+        .into_iter()
+        .enumerate()
+        {
+            let mut rounds = vec![("join/parallel", NEW, Passes(1))];
+            rounds.extend(new.into_iter().map(|showed| ("bugs/one", NEW, showed)));
+            rounds.extend(old.into_iter().map(|showed| ("bugs/one", OLD, showed)));
+            assert_eq!(comparison(&rounds).page().1, finding, "row {at}");
+        }
+    }
+
+    #[test]
+    fn the_page_names_lines_that_could_not_be_read() {
+        let ledger = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&ledger, "{\"format\":99}\n").expect("written");
+        let mut all = comparison(&[]);
+        all.read(&[ledger.path().to_owned()]).expect("read");
+        assert!(all.page().0.contains("1 line skipped"), "{}", all.page().0);
     }
 
     #[test]
