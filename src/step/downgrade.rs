@@ -93,7 +93,12 @@ impl RunStep for Downgrade {
             let help = "start the cluster with this version and `upgrade` it, or try this with etcd alone";
             return findings.wrong_with(&at.key("to"), what, help);
         }
-        if let Some(running) = cluster.etcd.last().and_then(|version| etcd_version(version)).filter(|_| !self.cancel) {
+        let running = cluster.etcd.last().and_then(|version| etcd_version(version));
+        if let Some(running) = running.as_ref().filter(|running| self.cancel && to.minor < running.minor) {
+            let what = format!("`cancel` takes the members back to the version before the downgrade, but {to} is older than {running}");
+            return findings.wrong_with(&at.key("to"), what, format!("write `to: {running}`, or remove `cancel`"));
+        }
+        if let Some(running) = running.filter(|_| !self.cancel) {
             if (running.major, running.minor) < (3, 6) {
                 return findings.wrong(&at.key("to"), format!("etcd {running} cannot be downgraded; this came with 3.6"));
             }

@@ -181,6 +181,14 @@ impl RunStep for Upgrade {
         for (_, version) in cluster.kubernetes.iter_mut().filter(|(node, _)| selected.nodes.contains(node)) {
             version.clone_from(&self.to);
         }
+        let older = cluster
+            .kubernetes
+            .iter()
+            .find(|(node, running)| cluster.joined.contains(node) && minor(running).is_some_and(|minor| minor < to));
+        if let Some((node, running)) = older.filter(|(node, _)| selected.workers() > 0 && **node != FIRST) {
+            let what = format!("{} is still {running}, and a worker's kubelet must not be newer than any API server", short(*node));
+            findings.wrong_with(&at.key("nodes"), what, "upgrade all control planes before the workers");
+        }
         // by default, the node image decides
         cluster.etcd.push(self.etcd.as_deref().unwrap_or_default().trim_start_matches('v').to_owned());
     }
