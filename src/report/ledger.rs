@@ -17,7 +17,7 @@ use super::github::markdown;
 use super::rebuild::line;
 use super::rounds::{Outcome, Tally};
 use super::tone::cut;
-use crate::event::{Case, INVARIANTS, State, Verdict, Work};
+use crate::event::{Case, INVARIANTS, State, Task, Verdict, Work};
 use crate::sys::file::{open_regular, replaceable};
 
 /// Increase it if an older joinder would misread a line. New keys alone do not need that.
@@ -68,6 +68,9 @@ pub(super) struct Times {
     pub(super) init: Option<u64>,
     pub(super) joins: Option<u64>,
     ready: Option<u64>,
+    /// By the name of the task.
+    #[serde(default)]
+    tasks: BTreeMap<String, u64>,
 }
 
 impl Entry {
@@ -78,6 +81,7 @@ impl Entry {
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let whole = |work: Work| case.works.get(&work).copied().map(ms);
         let init = || run.cluster.nodes.values().find_map(|node| node.took(Work::Init)).map(ms);
+        let task_time = |task: &Task| task.ran.and_then(|(began, ended)| Some((task.plan.name.clone(), ms(ended?.since(began)))));
         // versions have their own keys
         let is_version = |value: &String| [&case.kubernetes, &case.etcd].contains(&value);
         let chosen = case.choice.iter().chain(&case.vars).filter(|(_, value)| !is_version(value));
@@ -108,6 +112,7 @@ impl Entry {
                 init: whole(Work::Init).or_else(init),
                 joins: whole(Work::Joins),
                 ready: whole(Work::Ready),
+                tasks: case.tasks.iter().filter_map(task_time).collect(),
             },
             load: std::fs::read_to_string("/proc/loadavg").ok().and_then(|text| text.split(' ').next()?.parse().ok()),
             processors: std::thread::available_parallelism().ok().map(usize::from),

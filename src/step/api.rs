@@ -23,7 +23,7 @@ pub(crate) trait RunStep {
     fn describe(&self) -> String;
 
     /// How long it takes at least: a shorter `timeout` is a mistake.
-    fn least_time(&self) -> Duration {
+    fn least_time(&self, _cluster: &Shape) -> Duration {
         Duration::ZERO
     }
 

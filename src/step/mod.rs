@@ -78,7 +78,7 @@ pub use error::{Result, StepError};
 pub use exec::{Command, Exec, OutputWanted};
 pub use export::Export;
 pub use init::Init;
-pub use join::{Join, Order};
+pub use join::{Join, Order, Provision};
 pub use member::{Ending, Member, members};
 pub use repair::Repair;
 pub use replace::Replace;

@@ -88,7 +88,7 @@ impl RunStep for Wait {
         }
     }
 
-    fn least_time(&self) -> Duration {
+    fn least_time(&self, _: &Shape) -> Duration {
         if let WaitFor::Time(time) = self.what { time.0 } else { Duration::ZERO }
     }
 

@@ -12,7 +12,7 @@ use joinder::step::{Join, Order, Reset, Scale, Wait, WaitFor};
 use joinder::sys::stop::Stop;
 use joinder::workflow::{Compare, Selector, Span};
 
-use crate::support::{Ran, Rig, Script, task, with, with_size};
+use crate::support::{Ran, Rig, Script, plan, task, with, with_size};
 
 fn picks(word: &str) -> Selector {
     Selector(vec![word.parse().expect("a pick")])
@@ -245,4 +245,22 @@ async fn a_stop_while_others_hold_the_ticket_ends_the_join() {
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), signal);
     assert_eq!((ran.outcome("join"), ran.left), (Outcome::Stopped, vec![]));
     assert!(ran.took < Duration::from_secs(90), "{:?}", ran.took);
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_machines_are_waited_for_once_or_at_each_turn() {
+    for (order, up_front, waits) in [
+        ("serial", false, 3),
+        ("serial", true, 1),
+        ("parallel", false, 1),
+        ("parallel, inFlight: 2", false, 2),
+        ("parallel, inFlight: 2", true, 1),
+        ("staged", false, 1),
+    ] {
+        let join = format!("{{order: {order}, provision: {{delay: 1m, upFront: {up_front}}}}}");
+        let tasks = format!("[{{name: init, init: {{}}}}, {{name: join, join: {join}}}]");
+        let plan = plan(&format!("{{version: 2, cluster: {{name: one, controlPlanes: 4}}, load: {{off: true}}, tasks: {tasks}}}"));
+        let ran = Rig::new().run(&plan, "r1", &Stop::new()).await;
+        assert_eq!((ran.outcome("join"), ran.took.as_secs() / 60), (Outcome::Passed, waits), "{join}");
+    }
 }

@@ -124,19 +124,20 @@ async fn a_stop_does_not_wait_for_a_call_that_hangs_and_removes_what_it_makes_la
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stop_does_not_wait_for_a_jitter() {
-    let rig = Rig::new();
-    let plan = plan(
-        "{version: 2, cluster: {name: one, controlPlanes: 3}, tasks: [{name: init, init: {}}, {name: join, join: {jitter: 9m, seed: 1}}]}",
-    );
-    let stop = Stop::new();
-    let signal = async {
-        tokio::time::sleep(Duration::from_secs(30)).await;
-        stop.soft.cancel();
-    };
-    let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), signal);
-    assert_eq!(ran.outcomes()[1], Outcome::Stopped);
-    assert!(ran.took < Duration::from_secs(40), "{:?}", ran.took);
+async fn a_stop_does_not_wait_for_a_late_node() {
+    for join in ["{jitter: 9m, seed: 1}", "{order: serial, provision: {delay: 4m}}", "{provision: {delay: 9m, upFront: true}}"] {
+        let rig = Rig::new();
+        let tasks = format!("[{{name: init, init: {{}}}}, {{name: join, join: {join}}}]");
+        let plan = plan(&format!("{{version: 2, cluster: {{name: one, controlPlanes: 3}}, tasks: {tasks}}}"));
+        let stop = Stop::new();
+        let signal = async {
+            tokio::time::sleep(Duration::from_secs(30)).await;
+            stop.soft.cancel();
+        };
+        let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), signal);
+        assert_eq!(ran.outcomes()[1], Outcome::Stopped);
+        assert!(ran.took < Duration::from_secs(40), "{:?}", ran.took);
+    }
 }
 
 #[tokio::test(start_paused = true)]

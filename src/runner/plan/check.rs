@@ -56,8 +56,9 @@ fn can_be_in_group(task: &Task, group: &Task, path: &Path, findings: &mut Findin
 impl Flow {
     fn take(&mut self, task: &Task, path: &Path, load: &Load, findings: &mut Findings<'_>) {
         let own = path.key(task.step.key());
-        if task.step.least_time() >= task.timeout.0 {
-            let what = format!("this task takes at least {}, but its timeout is {}", Span(task.step.least_time()), task.timeout);
+        let least = task.step.least_time(&self.cluster);
+        if least >= task.timeout.0 {
+            let what = format!("this task takes at least {}, but its timeout is {}", Span(least), task.timeout);
             findings.wrong_with(&own, what, "give the task a longer `timeout`");
         }
         let before = self.cluster.clone();

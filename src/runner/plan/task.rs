@@ -200,9 +200,9 @@ macro_rules! steps {
                 }
             }
 
-            pub(super) fn least_time(&self) -> Duration {
+            pub(super) fn least_time(&self, cluster: &Shape) -> Duration {
                 match self {
-                    $(Self::$step(step) => step.least_time(),)*
+                    $(Self::$step(step) => step.least_time(cluster),)*
                     _ => Duration::ZERO,
                 }
             }

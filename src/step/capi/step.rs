@@ -98,7 +98,7 @@ impl RunStep for Capi {
         Some(FaultPoints { calls: &[MemberAdd, MemberList, MemberPromote, Status], phases: true, ..FaultPoints::default() })
     }
 
-    fn least_time(&self) -> Duration {
+    fn least_time(&self, _: &Shape) -> Duration {
         self.delay.map(|delay| delay.0).unwrap_or_default()
     }
 

@@ -8,4 +8,4 @@ mod step;
 
 pub(super) use node::Joiner;
 pub(super) use step::these;
-pub use step::{Join, Order};
+pub use step::{Join, Order, Provision};

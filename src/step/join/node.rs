@@ -1,6 +1,7 @@
 //! `kubeadm join` on one node, from its files to the load balancer.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -12,6 +13,7 @@ use crate::kubeadm::overrides::DiscoveryMode;
 use crate::kubeadm::{KubeadmError, config, phases};
 use crate::step::{Commands, Result, StepError};
 use crate::sys::clock::Stamp;
+use crate::sys::wait::pause;
 use crate::workflow;
 
 /// Reads a file from a control plane. If `may_be_missing`, a missing file counts as empty.
@@ -52,6 +54,12 @@ impl Joiner {
     /// Waits until ordinary work should stop.
     pub(super) async fn until_stopped(&self) {
         self.commands.kubeadm.stop.soft.cancelled().await;
+    }
+
+    /// Joins one node after a delay, unless the step is stopped first.
+    pub(super) async fn join_after(&self, delay: Duration, node: &Node) -> Result<()> {
+        let waited = pause(&node.name, delay, &self.commands.kubeadm.stop.soft).await;
+        if waited.is_err() || self.stopped() { Ok(()) } else { self.join(node).await }
     }
 
     /// Joins one node.

@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use tokio::sync::{Barrier, Semaphore};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
 
 use super::Joiner;
 use crate::cluster::node::Node;
 use crate::event::Bus;
 use crate::step::StepError;
 
-/// Joins all nodes, at most `in_flight` in parallel; returns the failures in the order of the nodes. `jitter`: each starts after a random
-/// time up to this, drawn with this seed.
+/// Joins all nodes, at most `in_flight` in parallel; returns the failures in the order of the nodes. Each starts after `delay` and a random
+/// time up to `jitter`, drawn with its seed.
 pub(super) async fn run(
     joiner: &Arc<Joiner>,
     nodes: &[Arc<Node>],
     in_flight: Option<usize>,
+    delay: Duration,
     jitter: Option<(Duration, u64)>,
     events: &Bus,
 ) -> Vec<StepError> {
@@ -31,7 +31,7 @@ pub(super) async fn run(
     });
     let mut joins = JoinSet::new();
     for (at, node) in nodes.iter().enumerate() {
-        let delay = random.as_mut().map_or(Duration::ZERO, |(most, random)| most.mul_f64(random.f64()));
+        let delay = delay + random.as_mut().map_or(Duration::ZERO, |(most, random)| most.mul_f64(random.f64()));
         let (joiner, node, slots, barrier) = (joiner.clone(), node.clone(), slots.clone(), barrier.clone());
         // The first joins get their slots here: if one had to wait for its slot, the others would wait at the barrier.
         let slot = if at < most { slots.clone().try_acquire_owned().ok() } else { None };
@@ -43,11 +43,7 @@ pub(super) async fn run(
             if at < most {
                 barrier.wait().await;
             }
-            tokio::select! {
-                () = joiner.until_stopped() => {}
-                () = sleep(delay) => {}
-            }
-            (node.index, if joiner.stopped() { Ok(()) } else { joiner.join(&node).await })
+            (node.index, joiner.join_after(delay, &node).await)
         });
     }
     let mut ended = joins.join_all().await;

@@ -1,16 +1,17 @@
 //! Joins one node after the other.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::Joiner;
 use crate::cluster::node::Node;
 use crate::step::StepError;
 
-/// Joins in the order of the nodes; returns the failures.
-pub(super) async fn run(joiner: &Arc<Joiner>, nodes: &[Arc<Node>]) -> Vec<StepError> {
+/// Joins in the order of the nodes, each after this delay; returns the failures.
+pub(super) async fn run(joiner: &Arc<Joiner>, nodes: &[Arc<Node>], delay: Duration) -> Vec<StepError> {
     let mut failures = Vec::new();
     for node in nodes {
-        if let Err(failure) = joiner.join(node).await {
+        if let Err(failure) = joiner.join_after(delay, node).await {
             failures.push(failure);
         }
         if joiner.stopped() {

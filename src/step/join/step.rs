@@ -1,6 +1,7 @@
 //! The step: which nodes join, in which order, and the result for each.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -14,6 +15,7 @@ use crate::fault::FaultPoints;
 use crate::step::{Commands, Needs, Result, RunStep, Shape, StepError, TaskContext, World};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
+use crate::sys::wait::pause;
 use crate::sys::words;
 use crate::workflow::{Findings, Path, Selector, Span};
 
@@ -39,12 +41,25 @@ pub struct Join {
     pub jitter: Option<Span>,
     /// The seed of `jitter`. Default: that of the round, see `joinder run --seed`.
     pub seed: Option<u64>,
+    /// Let the nodes arrive late, as machines do in a cloud or a rack. Default: no delay.
+    pub provision: Option<Provision>,
     /// Succeed when there is no node to join.
     #[serde(default)]
     pub allow_empty: bool,
     /// Put a proxy between kubeadm and etcd, and record each call. Faults that wait for a call enable this anyway.
     #[serde(default)]
     pub watch_calls: bool,
+}
+
+/// How long machines take to arrive. For different delays, put several joins into a `group`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Provision {
+    /// The time from the request for a machine until it can run `kubeadm join`.
+    pub delay: Span,
+    /// Request all machines when the step begins. Otherwise each is requested when it is its turn to join, as Cluster API does it.
+    #[serde(default)]
+    pub up_front: bool,
 }
 
 words! {
@@ -62,6 +77,17 @@ words! {
     }
 }
 
+impl Join {
+    /// The waits for machines: once before all joins, and before each join.
+    fn delays(&self) -> (Duration, Duration) {
+        match self.provision {
+            None => (Duration::ZERO, Duration::ZERO),
+            Some(Provision { delay, up_front }) if up_front || self.order == Order::Staged => (delay.0, Duration::ZERO),
+            Some(Provision { delay, .. }) => (Duration::ZERO, delay.0),
+        }
+    }
+}
+
 impl RunStep for Join {
     fn needs(&self) -> Needs {
         Needs::OwnControlPlanes
@@ -73,7 +99,20 @@ impl RunStep for Join {
         let jitter = self.jitter.map(|jitter| format!(", jitter up to {jitter}")).unwrap_or_default();
         let seed = self.seed.map(|seed| format!(", seed {seed}")).unwrap_or_default();
         let watched = if self.watch_calls { ", calls to etcd recorded" } else { "" };
-        format!("kubeadm join of {nodes}, {}{most}{jitter}{seed}{watched}", self.order.as_str())
+        let late = match self.provision {
+            None => String::new(),
+            Some(Provision { delay, up_front: true }) => format!(", all machines arrive after {delay}"),
+            Some(Provision { delay, up_front: false }) => format!(", each machine takes {delay} to arrive"),
+        };
+        format!("kubeadm join of {nodes}, {}{most}{late}{jitter}{seed}{watched}", self.order.as_str())
+    }
+
+    fn least_time(&self, cluster: &Shape) -> Duration {
+        let selected = cluster.topology.selected(self.nodes.as_ref().unwrap_or(&Selector::all()));
+        let nodes = selected.nodes.iter().filter(|node| **node != FIRST).count();
+        let in_flight = if self.order == Order::Serial { 1 } else { self.in_flight.unwrap_or(nodes).max(1) };
+        let (before_all, before_each) = self.delays();
+        before_all + before_each.saturating_mul(u32::try_from(nodes.div_ceil(in_flight)).unwrap_or(u32::MAX))
     }
 
     fn fault_points(&self, nodes: &Topology) -> Option<FaultPoints> {
@@ -129,11 +168,15 @@ pub(in super::super) async fn these(world: &World, cluster: &Arc<Cluster>, nodes
     let joiner = Arc::new(node::Joiner::prepare(cluster.clone(), commands, world.topology.discovery).await?);
     let began = Stamp::now();
     let of = nodes.len();
+    let (before_all, before_each) = join.delays();
+    if !before_all.is_zero() {
+        pause("the machines", before_all, &stop.soft).await?;
+    }
     let failures = match join.order {
-        Order::Serial => serial::run(&joiner, nodes).await,
+        Order::Serial => serial::run(&joiner, nodes, before_each).await,
         Order::Parallel => {
             let jitter = join.jitter.map(|most| (most.0, join.seed.unwrap_or(world.seed)));
-            parallel::run(&joiner, nodes, join.in_flight, jitter, &world.events).await
+            parallel::run(&joiner, nodes, join.in_flight, before_each, jitter, &world.events).await
         }
         Order::Staged => staged::run(&joiner, nodes, world.observer.as_ref()).await?,
     };

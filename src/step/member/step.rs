@@ -10,7 +10,7 @@ use super::change::{ChangeMember, UpdateMember, promote, remove, update};
 use super::put::{PutEntries, put};
 use super::start::{StartMember, start};
 use super::stop::{StopMember, stop};
-use crate::step::{Needs, Result, RunStep, StepError, TaskContext, World};
+use crate::step::{Needs, Result, RunStep, Shape, StepError, TaskContext, World};
 use crate::workflow::Span;
 
 /// Changes the members of a cluster with only etcd, without Kubernetes.
@@ -92,7 +92,7 @@ impl RunStep for Member {
         what + &fails
     }
 
-    fn least_time(&self) -> Duration {
+    fn least_time(&self, _: &Shape) -> Duration {
         if let Change::Start(StartMember { delay: Some(delay), .. }) = &self.change { delay.0 } else { Duration::ZERO }
     }
 
