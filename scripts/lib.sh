@@ -52,10 +52,10 @@ install_tool() {
     CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off cargo install --locked "$1@$2"
 }
 
-# build_joinder [PROFILE]: builds the program; joinder_path says where it is (.cargo/config.toml adds the host's triple, CARGO_TARGET_DIR may too).
+# build_joinder: builds the program; joinder_path says where it is (.cargo/config.toml adds the host's triple, CARGO_TARGET_DIR may too).
 build_joinder() {
   local told=$LOGS/joinder.json
-  cargo build --profile "${1:-release}" --locked --message-format=json-render-diagnostics >"$told.new"
+  cargo build --release --locked --message-format=json-render-diagnostics >"$told.new"
   mv "$told.new" "$told"
 }
 joinder_path() { jq -r 'select(.reason == "compiler-artifact" and .target.name == "joinder") | .executable // empty' "$LOGS/joinder.json"; }
