@@ -67,6 +67,7 @@ fn kinder_is_measured_beside_joinder_on_the_same_image() {
         "- N=3, total, joinder over kinder: ",
         "- N=3, total, joinder by kinder's way of discovery over kinder: ",
         "- N=3, tool's CPU, kinder over joinder: ",
+        "- The engine refuses --privileged",
     ] {
         assert!(ran.out.contains(part), "{part} in\n{}\n{}", ran.out, ran.err);
     }
