@@ -1,12 +1,13 @@
 //! `joinder qualify`: runs the examples with two versions of Kubernetes, and writes a page with what differs.
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use clap::Args;
+use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use tokio::time::Instant;
 
 use super::args::VarArgs;
@@ -16,7 +17,10 @@ use crate::engine::image::{self, ImagePlan, Source, default_versions, find};
 use crate::report::{Comparison, Finding, Side, Test};
 use crate::sys::clock::human;
 use crate::sys::env;
+use crate::sys::file::write_atomic;
 use crate::sys::process::{self, Program};
+use crate::sys::stop::Stop;
+use crate::sys::wait::{Attempt, FOREVER, Patience, wait};
 use crate::workflow::Span;
 
 /// The examples that run, the most valuable first.
@@ -54,6 +58,8 @@ const TESTS: [&str; 30] = [
 ];
 /// The one that upgrades from the old version to the new one.
 const UPGRADE: &str = "lifecycle/upgrade";
+
+const PAGE: &str = "qualify.md";
 
 /// Time for a run to remove its cluster after a signal.
 const GRACE: Duration = Duration::from_mins(3);
@@ -106,12 +112,31 @@ pub(super) async fn qualify(args: QualifyArgs) -> Ended {
     let images = [node_image(comparison.version(Side::New), &signals).await?, node_image(comparison.version(Side::Old), &signals).await?];
     let dir = args.artifacts.unwrap_or_else(|| Path::new("_artifacts").join(format!("qualify-{new}")));
     std::fs::create_dir_all(&dir).with_context(|| format!("cannot create {}", dir.display()))?;
+    let _lock = signals.end(lock(&dir, &signals.stop).await)?;
     run(&mut comparison, &images, &dir, args.budget, &signals).await?;
-    let (page, finding) = comparison.page();
-    let path = dir.join("qualify.md");
-    std::fs::write(&path, page).with_context(|| format!("cannot write {}", path.display()))?;
-    diag::say(&format!("the result is in {}", path.display()));
+    let finding = write_page(&comparison, &dir)?;
+    diag::say(&format!("the result is in {}", dir.join(PAGE).display()));
     Ok(signals.or(exit(finding)))
+}
+
+/// Waits until nothing else uses the folder. Tests inherit the lock, because they run on if this process is killed.
+async fn lock(dir: &Path, stop: &Stop) -> anyhow::Result<File> {
+    let folder = File::open(dir).with_context(|| format!("cannot open {}", dir.display()))?;
+    fcntl(&folder, FcntlArg::F_SETFD(FdFlag::empty()))?;
+    let is_used = || matches!(folder.try_lock(), Err(TryLockError::WouldBlock));
+    if is_used() {
+        let what = format!("waiting for another `joinder qualify` in {}, or for its last test", dir.display());
+        diag::say(&what);
+        let patience = Patience { limit: FOREVER, every: Duration::from_millis(200), stop: stop.soft.clone() };
+        wait(what, &patience, async || if is_used() { Attempt::NotYet("it still runs".into()) } else { Attempt::Done(()) }).await?;
+    }
+    Ok(folder)
+}
+
+fn write_page(comparison: &Comparison, dir: &Path) -> anyhow::Result<Finding> {
+    let ((page, finding), path) = (comparison.page(), dir.join(PAGE));
+    write_atomic(&path, page.as_bytes(), 0o644).with_context(|| format!("cannot write {}", path.display()))?;
+    Ok(finding)
 }
 
 fn exit(finding: Finding) -> Exit {
@@ -184,6 +209,7 @@ async fn run(comparison: &mut Comparison, images: &[String; 2], dir: &Path, budg
         if ledger.exists() {
             comparison.read(std::slice::from_ref(&ledger))?;
         }
+        write_page(comparison, dir)?;
         if comparison.count(comparison.test(at), side) < round && !signals.stop.soft.is_cancelled() {
             diag::say(&format!("warning: this test gave no result ({}): see {}", ran.end, log.display()));
             cannot.push((at, side));
@@ -202,4 +228,19 @@ async fn node_image(version: &str, signals: &Signals) -> Result<String, Failure>
     let plan = ImagePlan::new(&kubernetes, &etcd, None, None)?;
     let built = image::build(&plan, runtime.as_ref(), &env::cache_dir(), &signals.stop, &diag::say).await;
     Ok(signals.end(built)?.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_test_that_outlives_its_qualify_keeps_the_folder_locked() {
+        let (dir, stop) = (tempfile::tempdir().expect("a folder"), Stop::new());
+        let held = lock(dir.path(), &stop).await.expect("free");
+        let _test = tokio::process::Command::new("sleep").arg("60").kill_on_drop(true).spawn().expect("started");
+        drop(held);
+        stop.soft.cancel();
+        lock(dir.path(), &stop).await.expect_err("it waits until it is stopped");
+    }
 }

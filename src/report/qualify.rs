@@ -19,6 +19,8 @@ const ROUNDS: usize = 3;
 const TIMED: usize = 20;
 /// With fewer rounds, times are not compared.
 const ENOUGH: usize = 5;
+/// This many tests are compared completely before the others start, because the budget may not be enough for all.
+const FIRST_PART: usize = 12;
 /// Maximum length of an error on the page.
 const ERROR: usize = 200;
 
@@ -169,6 +171,7 @@ impl Comparison {
         for round in self.rounds(test, side) {
             match round.outcome {
                 Outcome::Inconclusive => seen.inconclusive += 1,
+                Outcome::Failed if round.reasons.is_empty() => seen.failed.push(round),
                 _ if failure(round).is_some() => seen.failed.push(round),
                 _ => seen.passed += 1,
             }
@@ -181,14 +184,19 @@ impl Comparison {
         self.rounds(test, side).count()
     }
 
-    /// What to run next: everything with the new version, and what fails also with the old one; then the rest with the old one; then the
-    /// first test with both in turn, for its times. `cannot` are those that could not be started.
+    /// What to run next. `cannot` are those that could not be started.
     pub fn next(&self, cannot: &[(usize, Side)]) -> Option<(usize, Side)> {
+        self.next_of(self.tests.len().min(FIRST_PART), ENOUGH, cannot).or_else(|| self.next_of(self.tests.len(), TIMED, cannot))
+    }
+
+    /// Of the first `count` tests: all with the new version, and what fails also with the old one; then the rest with the old one; then
+    /// `timed` rounds of the first test with both in turn.
+    fn next_of(&self, count: usize, timed: usize, cannot: &[(usize, Side)]) -> Option<(usize, Side)> {
         let lacks = |at: usize, side: Side, wanted: usize| {
             let seen = self.seen(&self.tests[at], side);
             !cannot.contains(&(at, side)) && seen.conclusive() < wanted && seen.inconclusive < ROUNDS
         };
-        for (at, test) in self.tests.iter().enumerate() {
+        for (at, test) in self.tests[..count].iter().enumerate() {
             let new = self.seen(test, Side::New);
             let unknown = new.failed.iter().any(|round| round.known.is_empty());
             let wanted = if unknown { ROUNDS } else { 1 };
@@ -199,11 +207,11 @@ impl Comparison {
                 return Some((at, Side::Old));
             }
         }
-        let old = (0..self.tests.len()).find(|at| !self.tests[*at].is_upgrade && lacks(*at, Side::Old, 1));
+        let old = (0..count).find(|at| !self.tests[*at].is_upgrade && lacks(*at, Side::Old, 1));
         old.map(|at| (at, Side::Old)).or_else(|| {
             let first = self.tests.first().filter(|test| !test.is_upgrade)?;
-            let side = if self.count(first, Side::New) > self.count(first, Side::Old) { Side::Old } else { Side::New };
-            lacks(0, side, TIMED).then_some((0, side))
+            let sides = [Side::New, Side::Old].into_iter().filter(|side| lacks(0, *side, timed));
+            sides.min_by_key(|side| self.count(first, *side)).map(|side| (0, side))
         })
     }
 
@@ -325,6 +333,7 @@ mod tests {
         Passes(u64),
         KnownBug,
         Fails,
+        FailsWithoutReason,
         LosesWrites,
         TooBusy,
     }
@@ -346,6 +355,7 @@ mod tests {
                 Passes(_) => ("passed", json!([]), json!([])),
                 KnownBug => ("passed", json!([]), why("join / known bad: kubernetes#1", "task \"join\" failed: <tocommit>")),
                 Fails => ("failed", why("join", "etcd|mvcc: no space"), json!([])),
+                FailsWithoutReason => ("failed", json!([]), json!([])),
                 LosesWrites => ("failed", why("join / lostWrites", "3 lost"), json!([])),
                 TooBusy => ("inconclusive", why("join / promotion", "busy"), json!([])),
             };
@@ -399,6 +409,13 @@ mod tests {
     }
 
     #[test]
+    fn the_most_valuable_tests_are_compared_before_the_others_start() {
+        let mut all = comparison(&[("join/parallel", NEW, Passes(1))]);
+        all.tests.splice(..1, vec![all.tests[0].clone(); FIRST_PART]);
+        assert_eq!(all.next(&[]), Some((0, Side::Old)));
+    }
+
+    #[test]
     fn a_failure_of_the_old_version_only_excuses_the_same_one() {
         for (at, (new, old, finding)) in [
             (vec![Fails], vec![Fails], Finding::Nothing),
@@ -406,6 +423,7 @@ mod tests {
             (vec![Fails, Fails, Passes(1)], vec![Fails, Passes(1), Passes(1)], Finding::Nothing),
             (vec![Fails, LosesWrites], vec![Fails], Finding::Worse),
             (vec![Fails, Fails, Fails], vec![Fails, Passes(1), Passes(1)], Finding::Worse),
+            (vec![FailsWithoutReason], vec![Passes(1)], Finding::Worse),
             (vec![Fails], vec![], Finding::Unknown),
         ]
         .into_iter()
