@@ -46,10 +46,13 @@ SOCKET=${DOCKER_HOST:-unix:///var/run/docker.sock}
 engine() { curl -sS --fail --max-time 20 --noproxy '*' --unix-socket "${SOCKET#unix://}" "http://engine$1"; }
 engine_answers() { [ "$(engine /_ping 2>/dev/null)" = OK ]; }
 
-# install_tool CRATE VERSION PROGRAM: a program that Debian does not have. It needs no optimisation.
+# install_tool CRATE VERSION PROGRAM: a program that Debian does not have. Compiling it takes minutes, so conda-forge's build is preferred.
 install_tool() {
+  local dir=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/joinder/tools/$1-$2
+  PATH=$dir/bin:$PATH
   [[ $("$3" --version 2>/dev/null) = *" "*"$2" ]] ||
-    CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off cargo install --locked "$1@$2"
+    micromamba create --quiet --yes --prefix "$dir" --override-channels --channel conda-forge "$1=$2" 2>/dev/null ||
+    CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off cargo install --locked --root "$dir" "$1@$2"
 }
 
 # build_joinder: builds the program; joinder_path says where it is (.cargo/config.toml adds the host's triple, CARGO_TARGET_DIR may too).

@@ -3,6 +3,6 @@
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "$0")/lib.sh"
-cargo deny --version >/dev/null 2>&1 || cargo install --locked cargo-deny
+install_tool cargo-deny 0.19.0 cargo-deny
 # multiple versions only warn: shown when asked for, `cargo deny check bans`
-cargo deny --locked --log-level error check bans licenses sources
+cargo-deny --locked --log-level error check bans licenses sources

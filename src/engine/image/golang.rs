@@ -79,7 +79,6 @@ async fn build(
     // if Go is killed, its temporary files are removed with the unfinished stage
     let scratch = dir.join("tmp");
     std::fs::create_dir(&scratch).on("make the folder", &scratch)?;
-    // No -trimpath or other compiler flags, so that Go's build cache is reused by later builds.
     let mut task = go(op, dir, "readonly", &[&["go", "build", "-o", "bin/", "-ldflags", flags], packages].concat());
     task.env.push(("GOTMPDIR", scratch.display().to_string()));
     task.env.extend(toolchain);
@@ -149,7 +148,10 @@ pub(super) fn go(op: String, dir: &Path, mode: &str, argv: &[&str]) -> Task {
     task.dir = Some(dir.to_owned());
     task.env = vec![
         ("CGO_ENABLED", "0".into()),
-        ("GOFLAGS", format!("-mod={mode} -buildvcs=false")),
+        // without debug information, which the linker removes anyway, and with fewer garbage collections, compiling takes a third less
+        ("GOFLAGS", format!("-mod={mode} -buildvcs=false -gcflags=all=-dwarf=false")),
+        ("GOGC", "400".into()),
+        ("GOMEMLIMIT", "2GiB".into()),
         ("GOWORK", "off".into()),
         ("GO111MODULE", "on".into()),
         // a newer module may need a newer Go even to be downloaded; `local`, the default in Go's container images, refuses that
