@@ -7,6 +7,7 @@ use clap::{Parser, Subcommand};
 use super::args::{ExecArgs, NameArgs, Output, OutputArgs, RunArgs, VarArgs, WatchArgs, WatchOutput, WorkflowArgs};
 use super::build::{BaseImageArgs, CapiManagersArgs, EtcdImageArgs, NodeImageArgs};
 use super::create::CreateArgs;
+use super::fork::{ForkArgs, SaveArgs};
 use super::kinder::action::Do;
 use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
 use super::kinder::variant::{FilesArgs, VariantArgs};
@@ -53,6 +54,10 @@ pub(super) enum Command {
     /// Create a cluster and keep it
     #[command(subcommand)]
     Create(Create),
+    /// Save a running cluster to a folder
+    Save(SaveArgs),
+    /// Start a copy of a saved cluster, without running kubeadm again
+    Fork(ForkArgs),
     /// Delete clusters
     #[command(subcommand)]
     Delete(Delete),

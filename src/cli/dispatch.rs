@@ -9,8 +9,8 @@ use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
 use super::kinder::{action, e2e, test, variant};
 use super::run::OutputStyle;
 use super::{
-    Ended, Exit, Failure, advise, build, cp, create, delete, diag, doctor, exec, export, gc, get, kinder, kubeconfig, lint, manual, pflag,
-    qualify, report, run, runs, schema, version, watch,
+    Ended, Exit, Failure, advise, build, cp, create, delete, diag, doctor, exec, export, fork, gc, get, kinder, kubeconfig, lint, manual,
+    pflag, qualify, report, run, runs, schema, version, watch,
 };
 use crate::agent;
 use crate::sys::wait::multiply_limits;
@@ -76,6 +76,8 @@ async fn dispatch(cli: Cli, called: kinder::InvokedAs) -> Ended {
         Command::Build(Build::Base(_)) => build::base_image(),
         Command::Build(Build::NodeImageVariant(args)) => variant::build(args, called).await,
         Command::Create(Create::Cluster(args)) => create::cluster(args, called).await,
+        Command::Save(args) => fork::save(args).await,
+        Command::Fork(args) => fork::fork(args, called).await,
         Command::Delete(Delete::Cluster { cluster, kubeconfig }) => delete::cluster(&cluster.name, kubeconfig.as_deref(), called).await,
         Command::Delete(Delete::Clusters { names, all, kubeconfig }) => delete::clusters(names, all, kubeconfig.as_deref(), called).await,
         Command::Get(Get::Clusters(args)) => get::clusters(args.format(called.is_kinder())).await,

@@ -13,7 +13,7 @@ use super::{Ended, Exit, InvokedAs, diag, show};
 /// Commands by purpose. A test checks that none is missing.
 const GROUPS: &[(&str, &[&str])] = &[
     ("Runs", &["run", "qualify", "lint", "schema", "report", "watch", "advise", "test"]),
-    ("Clusters", &["create", "get", "exec", "cp", "export", "delete", "do"]),
+    ("Clusters", &["create", "save", "fork", "get", "exec", "cp", "export", "delete", "do"]),
     ("Images", &["build"]),
     ("Machine", &["doctor", "gc"]),
     ("joinder itself", &["version", "completion", "man", "help"]),

@@ -17,6 +17,7 @@ mod exec;
 mod exit;
 mod export;
 mod files;
+mod fork;
 mod gc;
 mod get;
 mod kinder;

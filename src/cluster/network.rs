@@ -2,8 +2,10 @@
 
 use std::net::Ipv4Addr;
 
+use sha2::{Digest, Sha256};
+
 use crate::engine::api::Subnet;
-use crate::engine::label::Labels;
+use crate::engine::label::{Labels, OWNER};
 use crate::engine::{Fault, Network, NetworkSpec, Runtime, RuntimeError};
 
 /// Subnets are taken from this range. It does not overlap with the engine's own pools (172.17–31, 192.168), Kubernetes' services
@@ -15,13 +17,14 @@ pub const RANGE: &str = "10.213.0.0/16";
 
 /// How many subnets of [`RANGE`] are free, next to these networks.
 pub fn free_subnets(networks: &[Network]) -> usize {
-    let taken: Vec<(u32, u32)> = networks.iter().filter_map(|n| span(n.subnet.as_deref()?)).collect();
     let [a, b] = FIRST_TWO;
-    let free = |c: &u8| {
-        let first = u32::from(Subnet([a, b, *c]).host(0));
-        !taken.iter().any(|(from, to)| *from <= first + 255 && first <= *to)
-    };
-    (0..=u8::MAX).filter(free).count()
+    (0..=u8::MAX).filter(|c| !networks.iter().any(|network| overlaps(network, Subnet([a, b, *c])))).count()
+}
+
+/// Does the network have addresses of this subnet?
+pub(super) fn overlaps(network: &Network, subnet: Subnet) -> bool {
+    let first = u32::from(subnet.host(0));
+    network.subnet.as_deref().and_then(span).is_some_and(|(from, to)| from <= first + 255 && first <= to)
 }
 
 /// First and last address of `10.213.0.0/16`; `None` if the text is not an IPv4 range.
@@ -44,8 +47,10 @@ pub(super) async fn create(runtime: &dyn Runtime, name: &str, wanted: Option<Sub
     let taken: Vec<String> = runtime.networks(&[]).await?.into_iter().filter_map(|n| n.subnet).collect();
     let [a, b] = FIRST_TWO;
     let mut last = None;
+    // A kept cluster may be saved, and its forks need the same subnet: avoid the first ones, which other clusters take.
+    let first = if labels.contains_key(OWNER) { 0 } else { Sha256::digest(name)[0] | 0x10 };
     for c in 0..=u8::MAX {
-        let subnet = Subnet([a, b, c]);
+        let subnet = Subnet([a, b, first.wrapping_add(c)]);
         if taken.contains(&subnet.to_string()) {
             continue;
         }

@@ -39,8 +39,14 @@ impl Kept {
         let script = format!(
             "cat > /kind/test.yaml <<'EOF'\n{manifest}\nEOF\nkubectl --kubeconfig /etc/kubernetes/admin.conf apply -f /kind/test.yaml"
         );
-        let output = run(&["exec", "--name", self.0, &self.first(), "--", "sh", "-c", &script]);
+        self.script(&script);
+    }
+
+    /// The output of a script that must succeed in the first node.
+    fn script(&self, script: &str) -> String {
+        let output = run(&["exec", "--name", self.0, &self.first(), "--", "sh", "-ec", script]);
         assert!(output.status.success(), "{}", text(&output));
+        String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
     /// Waits until kubectl prints just this.
@@ -128,7 +134,7 @@ fn the_time_of_each_join_has_names(events: &[serde_json::Value]) {
 /// The run fails by one wrong expectation, which keeps the cluster.
 #[test]
 #[ignore = "needs an engine and joinder's images"]
-fn a_kept_cluster_works_as_people_use_it_and_survives_a_crash_of_all_nodes() {
+fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
     let cluster = Kept("real-k");
     let dir = tempfile::tempdir().expect("a folder");
     let (artifacts, file) = (dir.path().join("run"), dir.path().join("nine.yaml"));
@@ -152,9 +158,11 @@ fn a_kept_cluster_works_as_people_use_it_and_survives_a_crash_of_all_nodes() {
     pods_reach_pods_and_names_resolve(&cluster);
     the_verbs_tell_of_it(&cluster);
     the_agent_reads_metrics_and_control_groups(&cluster);
-    nodes_crashed_at_once_come_back(&cluster);
+    let saved = dir.path().join("saved").display().to_string();
+    let state = it_is_saved_and_runs_again(&cluster, &saved);
     the_kubeconfig_goes_with_the_cluster(&cluster, &artifacts, &secrets);
     assert_eq!(left(cluster.0), [""; 0]);
+    a_fork_has_the_saved_state(&cluster, &saved, &state);
 }
 
 /// The etcd image has a server and a client that look names up: a pod of it on the worker, asked from a pod on a control
@@ -235,45 +243,30 @@ fn the_agent_reads_metrics_and_control_groups(cluster: &Kept) {
     });
 }
 
-fn nodes_crashed_at_once_come_back(cluster: &Kept) {
-    let members = || {
-        let first = cluster.first();
-        let etcd = [
-            "etcdctl",
-            "--cacert=/etc/kubernetes/pki/etcd/ca.crt",
-            "--cert=/etc/kubernetes/pki/etcd/server.crt",
-            "--key=/etc/kubernetes/pki/etcd/server.key",
-            "member",
-            "list",
-        ];
-        let args: Vec<&str> = ["exec", "--name", cluster.0, first.as_str(), "--"].into_iter().chain(etcd).collect();
-        let output = run(&args);
-        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
-    };
-    let before = members().expect("a member list");
-    assert_eq!(before.lines().count(), 3);
-    block_on(async {
-        let engine = engine().await;
-        let mut names: Vec<String> = (1..=3).map(|n| format!("{}-control-plane-{n}", cluster.0)).collect();
-        names.push(format!("{}-worker-1", cluster.0));
-        for name in &names {
-            engine.signal(name, "SIGKILL").await.expect("killed");
-        }
-        for name in names.iter().rev() {
-            engine.start(name).await.expect("started");
-        }
-    });
-    let end = Instant::now() + Duration::from_mins(3);
-    while members().as_ref() != Some(&before) {
-        assert!(Instant::now() < end, "the same members: {before}\nnow: {:?}", members());
-        pause(1000);
-    }
-    let ready = "jsonpath={range .items[*]}{.status.conditions[?(@.type==\"Ready\")].status}{end}";
-    cluster.eventually(180, &["get", "nodes", "-o", ready], "TrueTrueTrueTrue");
-    // Routes between the nodes' pods are there again.
-    cluster.kubectl(&["delete", "pod", "by-name", "server", "--now", "--ignore-not-found"]);
-    let routes = run(&["exec", "--name", cluster.0, &cluster.first(), "--", "ip", "route"]);
-    assert!(text(&routes).contains("10.244.4.0/24 via"), "{}", text(&routes));
+/// etcd's members, an object, files in the container and in its volume, and the route to the worker's pods.
+fn state_of(cluster: &Kept) -> String {
+    let script = "cd /etc/kubernetes/pki/etcd; etcdctl --cacert=ca.crt --cert=server.crt --key=server.key member list
+        kubectl get service server -o 'jsonpath={.metadata.uid}'; cat /usr/local/marker /var/marker; ip route | grep '10.244.4.0/24 via'";
+    cluster.script(script)
+}
+
+fn it_is_saved_and_runs_again(cluster: &Kept, saved: &str) -> String {
+    cluster.script("echo before | tee /usr/local/marker /var/marker");
+    let state = state_of(cluster);
+    succeeds(&["save", "--name", cluster.0, saved]);
+    assert_eq!(state_of(cluster), state, "after all nodes were killed and started");
+    let second = run(&["fork", saved]);
+    assert!(second.status.code() == Some(4) && text(&second).contains("the fork needs its name"), "{}", text(&second));
+    state
+}
+
+fn a_fork_has_the_saved_state(cluster: &Kept, saved: &str, state: &str) {
+    let began = jiff::Timestamp::now();
+    succeeds(&["fork", saved, "--kubeconfig", &format!("{saved}/kubeconfig")]);
+    let leases = cluster.script("kubectl -n kube-node-lease get leases -o 'jsonpath={..renewTime}'");
+    let renewed = leases.split_whitespace().filter(|time| time.parse::<jiff::Timestamp>().expect("a time") > began);
+    assert_eq!(renewed.count(), 4, "each kubelet runs: {leases}");
+    assert_eq!(state_of(cluster), state);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::agent;
 use crate::engine::{Archive, Tar};
 use crate::sys::wait::patience;
 
-/// Custom binaries.
+/// Files of this machine that replace those of the image.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overrides {
     /// joinder itself, to serve as the agent; default: the running program.
@@ -22,6 +22,13 @@ pub struct Overrides {
     pub kubelet: Option<PathBuf>,
     /// etcd, replacing the one in the image's etcd image.
     pub etcd: Option<PathBuf>,
+    /// The folder of a saved cluster, if the nodes are a fork of it.
+    pub saved: Option<PathBuf>,
+}
+
+/// The file of the node with this index, in the folder of a saved cluster.
+pub fn saved_file(dir: &Path, index: u8) -> PathBuf {
+    dir.join(format!("node-{index}.tar"))
 }
 
 /// A file for a node: path, mode, contents.
@@ -55,6 +62,9 @@ pub(super) fn archive(
     archive.file(path::CNI, 0o644, conflist(index).as_bytes())?;
     for (from, to) in [(&overrides.kubeadm, path::KUBEADM), (&overrides.kubelet, path::KUBELET), (&overrides.etcd, path::ETCD_OVERRIDE)] {
         replace(&mut archive, from.as_deref(), to)?;
+    }
+    if let Some(dir) = &overrides.saved {
+        archive.copy(path::FORK, 0o600, &saved_file(dir, index))?;
     }
     for (name, bytes) in patches() {
         archive.file(&format!("{}/{name}", path::PATCHES), 0o644, &bytes)?;

@@ -11,7 +11,7 @@ mod restart;
 
 pub use boot::{Node, NodeError, NodePlan};
 pub use copy::{copy_from_container, copy_into_container};
-pub use files::{NodeFile, Overrides, archive_with_agent, patches, pod_subnet};
+pub use files::{NodeFile, Overrides, archive_with_agent, patches, pod_subnet, saved_file};
 pub use flags::{CAPABILITIES, unprivileged};
 pub use pretend::{Pretend, Tell};
 

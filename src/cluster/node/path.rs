@@ -20,6 +20,10 @@ pub const NETWORK: &str = "/kind/network.sh";
 pub const START: &str = "/kind/start";
 /// Runs in a new node once containerd answers.
 pub const PREPARE: &str = "/kind/prepare";
+/// The folder in which a node packs its files for `joinder save`.
+pub const SAVE: &str = "/kind/save";
+/// The files of a saved node, which a fork unpacks when it starts.
+pub const FORK: &str = "/kind/fork.tar";
 /// The pods' network.
 pub const CNI: &str = "/etc/cni/net.d/10-pods.conflist";
 /// The working directory for kubeadm.
