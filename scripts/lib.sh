@@ -52,7 +52,7 @@ install_tool() {
   PATH=$dir/bin:$PATH
   [[ $("$3" --version 2>/dev/null) = *" "*"$2" ]] ||
     micromamba create --quiet --yes --prefix "$dir" --override-channels --channel conda-forge "$1=$2" 2>/dev/null ||
-    CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off cargo install --locked --root "$dir" "$1@$2"
+    CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off cargo install --locked "$1@$2"
 }
 
 # build_joinder: builds the program; joinder_path says where it is (.cargo/config.toml adds the host's triple, CARGO_TARGET_DIR may too).

@@ -10,7 +10,7 @@ use clap::Args;
 use super::args::NameArgs;
 use super::case::REMOVAL;
 use super::value::path;
-use super::{ATTACH, Ended, Exit, InvokedAs, Signals, diag, kubeconfig};
+use super::{ATTACH, Ended, Exit, Failure, InvokedAs, Signals, diag, kubeconfig};
 use crate::cluster::node::Overrides;
 use crate::cluster::{self, Creation, Saved};
 use crate::engine::label::{self, Lifetime};
@@ -95,7 +95,9 @@ pub(super) async fn fork(args: ForkArgs, called: InvokedAs) -> Ended {
     }
     let [api, all] = [signals.end(started)?, Stamp::now()].map(|time| human(time.since(began)));
     diag::say(&format!("the fork is ready after {all}; its API answered after {api}"));
-    kubeconfig::export(&saved.name, args.kubeconfig.as_deref(), false, called).await
+    let exported = kubeconfig::export(&saved.name, args.kubeconfig.as_deref(), false, called).await;
+    let hint = format!("the fork runs; `joinder export kubeconfig --name {}` tries this again", saved.name);
+    exported.map_err(|Failure(exit, why)| Failure(exit, format!("{why}\nhint: {hint}")))
 }
 
 /// Returns when an API server was first ready.

@@ -199,7 +199,7 @@ impl Saved {
         }
         let Some(image) = runtime.image(&self.image_id).await? else {
             let hint =
-                "copy it from the machine that saved the cluster, with `docker save` and `docker load`; a rebuilt image does not work";
+                "`docker load` it if you have a copy. An image that was built again does not work: create and save the cluster again";
             return refused(format!("the node image {} with the id {} is missing\nhint: {hint}", self.image, self.image_id));
         };
         let place = |node: &SavedNode| NodePlace { name: node.name.clone(), role: node.role, index: node.index, version: None };
