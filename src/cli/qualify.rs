@@ -156,6 +156,7 @@ fn tests(new: &semver::Version, old: &semver::Version) -> Result<Vec<Test>, Fail
     for (path, loaded) in files::load(&paths, &files::request(&VarArgs::default()))? {
         let workflow = path.display().to_string();
         let is_upgrade = workflow == UPGRADE;
+        let takes_version = loaded.vars.contains("kubernetes");
         for plan in loaded.plans.into_iter().filter(|_| upgrades || !is_upgrade) {
             let pairs: Vec<String> = plan.choice.iter().map(|(name, value)| format!("{name}={value}")).collect();
             let (case, options) = match () {
@@ -163,7 +164,7 @@ fn tests(new: &semver::Version, old: &semver::Version) -> Result<Vec<Test>, Fail
                 () if pairs.is_empty() => (String::new(), Vec::new()),
                 () => (pairs.join(" "), vec!["--case".into(), pairs.join(",")]),
             };
-            all.push(Test { workflow: workflow.clone(), case, summary: plan.summary, options, is_upgrade });
+            all.push(Test { workflow: workflow.clone(), case, summary: plan.summary, options, is_upgrade, takes_version });
         }
     }
     Ok(all)
@@ -196,10 +197,9 @@ async fn run(comparison: &mut Comparison, images: &[String; 2], dir: &Path, budg
         let (folder, log) = (dir.join(&name), dir.join(format!("{name}.log")));
         let image = &images[usize::from(side == Side::Old || test.is_upgrade)];
         let [to, rounds] = [&folder, &ledger].map(|path| path.display().to_string());
-        let mut words = vec!["run", &test.workflow, "--image", image, "--name", "qualify", "--artifacts", &to, "--ledger", &rounds];
-        words.extend(test.options.iter().map(String::as_str));
-        let program =
-            Program { program: joinder.clone(), args: words.into_iter().map(str::to_owned).collect(), joined: true, ..Program::default() };
+        let mut args = test.arguments(version, image);
+        args.extend(["--name", "qualify", "--artifacts", &to, "--ledger", &rounds].map(str::to_owned));
+        let program = Program { program: joinder.clone(), args, joined: true, ..Program::default() };
         let mut output = File::create(&log).with_context(|| format!("cannot write {}", log.display()))?;
         let ran = process::run(&program, GRACE, &signals.stop, |_, line, continues| {
             let _ = write!(output, "{line}{}", if continues { "" } else { "\n" });
@@ -233,6 +233,22 @@ async fn node_image(version: &str, signals: &Signals) -> Result<String, Failure>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cli::value::pair;
+    use crate::runner::Step;
+
+    #[test]
+    fn each_upgrade_goes_to_the_version_that_is_tested() {
+        let [new, old] = ["v1.37.9", "v1.36.9"].map(|text| version(text).expect("a version"));
+        let mut targets = Vec::new();
+        for test in tests(&new, &old).expect("valid") {
+            let args = test.arguments("v1.37.9", "image");
+            let vars = args.windows(2).filter(|two| two[0] == "--var").map(|two| pair(&two[1]).expect("a pair")).collect();
+            let loaded = files::load(&[test.workflow.into()], &files::request(&VarArgs { vars })).expect("valid");
+            let steps = loaded[0].1.plans[0].tasks.iter().map(|task| &task.step);
+            targets.extend(steps.filter_map(|step| if let Step::Upgrade(upgrade) = step { Some(upgrade.to.clone()) } else { None }));
+        }
+        assert_eq!(targets, ["v1.37.9"; 3]);
+    }
 
     #[tokio::test]
     async fn a_test_that_outlives_its_qualify_keeps_the_folder_locked() {

@@ -37,7 +37,7 @@ pub(super) struct Entry {
     pub(super) workflow: String,
     pub(super) case: String,
     pub(super) kubernetes: String,
-    etcd: String,
+    pub(super) etcd: String,
     pub(super) image: String,
     custom: Vec<String>,
     round: u32,

@@ -1,6 +1,6 @@
 //! Compares two versions of Kubernetes by the rounds in ledgers: which test to run next, and a page with the differences.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io;
 use std::path::PathBuf;
@@ -37,6 +37,30 @@ pub struct Test {
     pub options: Vec<String>,
     /// It upgrades the old version to the new one, so it runs once for both.
     pub is_upgrade: bool,
+    /// It has the variable `kubernetes`. An image alone would not change the version that it upgrades to.
+    pub takes_version: bool,
+}
+
+impl Test {
+    /// joinder's arguments that run it with a version.
+    pub fn arguments(&self, version: &str, image: &str) -> Vec<String> {
+        let var = self.takes_version.then(|| ["--var".to_owned(), format!("kubernetes={version}")]);
+        ["run", &self.workflow, "--image", image]
+            .map(str::to_owned)
+            .into_iter()
+            .chain(var.into_iter().flatten())
+            .chain(self.options.clone())
+            .collect()
+    }
+
+    fn title(&self) -> String {
+        markdown(&if self.case.is_empty() { self.summary.clone() } else { format!("{}, with {}", self.summary, self.case) })
+    }
+
+    /// The command that repeats a round.
+    fn command(&self, round: &Entry) -> String {
+        format!("`joinder {}`", shell::line(&self.arguments(&round.kubernetes, &round.image)))
+    }
 }
 
 /// One of the two versions.
@@ -65,8 +89,8 @@ enum Group {
     Worse,
     Fixed,
     Both,
-    Open,
     Passed,
+    Open,
 }
 
 /// The rounds of both versions.
@@ -231,28 +255,44 @@ impl Comparison {
         };
         let open = match count(Group::Open) {
             0 => String::new(),
-            n => format!(" Not finished: {n} of {} tests.", self.tests.len()),
+            n => format!(" **Incomplete:** only {} of {} tests have a result.", self.tests.len() - n, self.tests.len()),
         };
-        let mut text = format!(
-            "# Kubernetes {new} compared with {old}\n\n**{verdict}**{open}\n\nEach test creates a real cluster with kubeadm and watches its \
-             etcd while control planes join, fail, recover or are upgraded.\n"
-        );
+        let mut text = format!("# Kubernetes {new} compared with {old}\n\n**{verdict}**{open}\n\n");
+        text.extend(groups.iter().map(|(group, tests)| format!("- {}: {}\n", self.heading(*group), tests.len())));
+        text += &self.method();
         for skipped in &self.skipped {
             let _ = writeln!(text, "\nWarning: {}", markdown(skipped));
         }
         for (group, tests) in &groups {
-            let title = match group {
-                Group::Worse => format!("New problems in {new}"),
-                Group::Fixed => format!("Fixed since {old}"),
-                Group::Both => "Problems of both versions".into(),
-                Group::Open => "Not finished".into(),
-                Group::Passed => format!("Passed with {new}"),
+            let _ = write!(text, "\n## {}\n\n", self.heading(*group));
+            text += &match group {
+                Group::Passed => self.table("These lines name what was tried. They are not findings.", tests),
+                Group::Open => self.table("These lines are not findings. Call `joinder qualify` again to continue.", tests),
+                _ => tests.iter().map(|test| self.problem(test)).collect(),
             };
-            let _ = write!(text, "\n## {title}\n\n");
-            text.extend(tests.iter().map(|test| self.item(test, *group)));
         }
         text += &self.times();
         (text, finding)
+    }
+
+    fn heading(&self, group: Group) -> String {
+        match group {
+            Group::Worse => format!("New problems in {}", self.new),
+            Group::Fixed => format!("Fixed since {}", self.old),
+            Group::Both => "Problems of both versions".into(),
+            Group::Passed => format!("Passed with {}", self.new),
+            Group::Open => "No result yet".into(),
+        }
+    }
+
+    /// What a reader must know to weigh the results.
+    fn method(&self) -> String {
+        let etcd: BTreeSet<String> = self.rounds.iter().map(|round| format!(" {}", markdown(&round.etcd))).collect();
+        let etcd = Vec::from_iter(etcd).join(" or");
+        format!(
+            "\nEach test creates a real cluster with kubeadm and etcd{etcd}, which may not be kubeadm's default. Most tests then cause a \
+             fault on purpose. A result is that of one round, unless it gives a number. In upgrades, the version is the one that is upgraded to.\n"
+        )
     }
 
     fn group(&self, test: &Test) -> Group {
@@ -267,21 +307,30 @@ impl Comparison {
         }
     }
 
-    /// A test in the list of its group. What failed also has its error and its command.
-    fn item(&self, test: &Test, group: Group) -> String {
+    /// A test that failed, with its error and its command.
+    fn problem(&self, test: &Test) -> String {
         let [new, old] = [Side::New, Side::Old].map(|side| self.seen(test, side));
-        let case = if test.case.is_empty() { String::new() } else { format!(" ({})", test.case) };
-        let what = markdown(&(test.summary.clone() + &case));
-        if group == Group::Passed || self.count(test, Side::New) + self.count(test, Side::Old) == 0 {
-            return format!("- {what}\n");
-        }
         let old_words = if test.is_upgrade { String::new() } else { format!("; {}: {}", self.old, old.words()) };
-        let mut text = format!("- **{what}**\n  - {}: {}{old_words}\n", self.new, new.words());
+        let mut text = format!("- **{}**\n  - {}: {}{old_words}\n", test.title(), self.new, new.words());
         let shown = new.new_failure(&old).or(new.failed.first().or(old.failed.first()).copied());
         if let Some((round, why)) = shown.and_then(|round| Some((round, failure(round)?))) {
-            let issue = why.check.split_once(KNOWN_BAD).map(|(_, issue)| format!("known as `{issue}`: ")).unwrap_or_default();
-            let command = [&["joinder", "run", &test.workflow, "--image", &round.image].map(str::to_owned)[..], &test.options].concat();
-            let _ = writeln!(text, "  - {issue}{}\n  - `{}`", markdown(&cut(&why.saw, ERROR)), shell::line(&command));
+            if let Some((_, issue)) = why.check.split_once(KNOWN_BAD) {
+                let _ = writeln!(text, "  - See <https://github.com/{}>", markdown(&issue.replace('#', "/issues/")));
+            }
+            let version = if new.failed.is_empty() { &self.old } else { &self.new };
+            let _ = writeln!(text, "  - Error with {version}: {}\n  - Repeat it: {}", markdown(&cut(&why.saw, ERROR)), test.command(round));
+        }
+        text
+    }
+
+    /// Tests with their results, and with their commands if they have run.
+    fn table(&self, note: &str, tests: &[&Test]) -> String {
+        let mut text = format!("{note}\n\n| test | {} | {} | command |\n|---|---|---|---|\n", self.new, self.old);
+        for test in tests {
+            let [new, old] = [Side::New, Side::Old].map(|side| self.seen(test, side).words());
+            let old = if test.is_upgrade { "upgraded from" } else { &old };
+            let command = self.rounds(test, Side::New).next().map(|round| test.command(round)).unwrap_or_default();
+            let _ = writeln!(text, "| {} | {new} | {old} | {command} |", test.title());
         }
         text
     }
@@ -346,6 +395,7 @@ mod tests {
             summary: summary.into(),
             options: Vec::new(),
             is_upgrade: workflow == "lifecycle/upgrade",
+            takes_version: workflow.starts_with("bugs/"),
         };
         let tests = [("join/parallel", "Two join"), ("bugs/one", "A bug"), ("bugs/two", "Another"), ("lifecycle/upgrade", "An upgrade")];
         let mut all = Comparison::new("v1.37.3".into(), "v1.36.3".into(), tests.map(test).into());

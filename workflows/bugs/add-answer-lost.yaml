@@ -5,7 +5,7 @@
 # etcd adds the learner, and the answer is lost. A kubeadm before k/k 127491 (1.27 to 1.31.1) asked again until "Peer URLs already
 # exists" had filled its two minutes; since then it finds its own address in the member list. It must stay so.
 version: 2
-summary: The answer to MemberAdd is lost
+summary: A control plane joins, and etcd's answer to MemberAdd is lost
 vars: {kubernetes: v1.36.3}
 cluster:
   name: add-lost

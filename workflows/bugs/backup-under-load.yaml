@@ -7,7 +7,7 @@
 # may have seen under its old name. The more is written and the slower the disk, the more often this happens. Here `cp` is stopped until etcd
 # begins a new file. Newer versions of kubeadm copy without `cp`, and try again.
 version: 2
-summary: kubeadm's backup of etcd fails while a lot is written
+summary: kubeadm upgrade backs up etcd while a lot is written
 vars: {kubernetes: v1.37.2}
 cluster:
   name: backup-load

@@ -10,7 +10,7 @@
 # object, which is not there yet (seen with 1.36.3: "failed to get node registration"), and wipes the member's data all the same. A
 # learner without a name may stay: the next join takes it over. What else that costs is in reset-takes-quorum.yaml.
 version: 2
-summary: kubeadm is killed at a boundary of its work with etcd
+summary: kubeadm join is killed between two of its steps with etcd
 vars: {kubernetes: v1.36.3}
 matrix:
   boundary: [before-add, added, manifest-written, before-promotion, promoted]

@@ -9,7 +9,7 @@
 # promotion is held up here: calls to the first member are refused, thirty times, half a second apart. The join ends well all the
 # same, since half of the calls go to the right one. Seen by the proxy, too: invariant `endpoints`.
 version: 2
-summary: kubeadm asks the learner that it has just added
+summary: A control plane joins, and kubeadm must not send requests to the new etcd learner
 vars: {kubernetes: v1.36.3}
 cluster:
   name: learner-asked

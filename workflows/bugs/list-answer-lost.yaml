@@ -11,7 +11,7 @@
 # The fault drops the answer to the fourth list: kubeadm reads two while it connects and one before it adds the member.
 # On a machine so busy that another call takes over 2 s, kubeadm reads more of them, and the fault meets the wrong one.
 version: 2
-summary: The answer to a member list is lost after etcd has added the member
+summary: A control plane joins, and etcd's answer to MemberList is lost after the member was added
 vars: {kubernetes: v1.36.3}
 cluster:
   name: list-lost

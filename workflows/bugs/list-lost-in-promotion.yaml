@@ -8,7 +8,7 @@
 # runs in a row have shown, and all served versions must go on. The fifth list of a join that finds the slot free is the first of
 # these looks; the fourth one is that of list-answer-lost.yaml.
 version: 2
-summary: The answer to a member list that is asked for before the promotion is lost
+summary: A control plane joins, and etcd's answer to MemberList is lost before the promotion
 vars: {kubernetes: v1.36.3}
 cluster:
   name: list-promote

@@ -8,7 +8,7 @@
 # etcd answers, "can only promote a learner member which is in sync with leader", which is also etcd's word for a learner that is
 # behind. What is left is the same: a learner without a name, which holds the slot (kubernetes/kubeadm#3208).
 version: 2
-summary: The kubelet of the joining node stands still, and its member never starts
+summary: The kubelet of a joining node hangs, so its etcd member never starts
 vars: {kubernetes: v1.36.3}
 cluster:
   name: never-starts

@@ -7,7 +7,7 @@
 # told). kubeadm takes nothing back, and Cluster API looked for a member of the node's name, which this one has not got. The way
 # round is to remove it by its id; then the other node joins.
 version: 2
-summary: A node ends for good when etcd has added its member, and no other node can join
+summary: A joining node dies after etcd has added its member, and no other node can join
 vars: {kubernetes: v1.36.3}
 cluster:
   name: orphan

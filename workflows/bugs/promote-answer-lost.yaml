@@ -8,7 +8,7 @@
 # in 1.36.3 and 1.37.2); the ones between ask until their time is up, and fail. That is two minutes unless they are told otherwise,
 # as here.
 version: 2
-summary: The answer to MemberPromote is lost
+summary: A control plane joins, and etcd's answer to MemberPromote is lost
 vars: {kubernetes: v1.36.3}
 cluster:
   name: promote-lost

@@ -3,7 +3,7 @@
 # between the announcement and the promotion: a call to etcd that is under way then times out, and kubeadm before 1.36.7 does not
 # retry one of them (../bugs/list-answer-lost.yaml).
 version: 2
-summary: kubeadm and the kubelet stand still for some seconds
+summary: kubeadm and the kubelet hang for some seconds during a join
 vars: {kubernetes: v1.36}
 cluster:
   name: pause

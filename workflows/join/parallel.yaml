@@ -2,7 +2,7 @@
 # Two control planes join at the same instant. etcd has one learner slot: the second joiner has to wait for the first one's
 # promotion, and for the 5 s that etcd wants a new voter to be connected.
 version: 2
-summary: Two control planes join at once behind one learner slot
+summary: Two control planes join at the same time
 cluster:
   kubernetes: v1.36
   controlPlanes: 3

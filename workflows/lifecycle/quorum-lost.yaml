@@ -2,7 +2,7 @@
 # Two of three control planes are gone for good, and etcd accepts no write. The third still has the data: a backup needs no majority.
 # It becomes the only member of a new cluster, which the new machines join.
 version: 2
-summary: Two of three control planes are lost, and the survivor's data is the new beginning
+summary: Two of three control planes are lost, and the cluster is rebuilt from the third
 cluster:
   name: quorum-lost
   controlPlanes: 3
