@@ -35,6 +35,7 @@ const RESTART: Duration = Duration::from_mins(5);
 const COMMAND: Duration = Duration::from_secs(30);
 /// The components that elect a leader, with a lease of the same name.
 const LEADERS: [&str; 2] = ["kube-controller-manager", "kube-scheduler"];
+const DNS_PODS: &str = "/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns&fieldSelector=status.phase%3DRunning";
 
 /// The description of a saved cluster.
 #[derive(Debug, Serialize, Deserialize)]
@@ -122,7 +123,7 @@ impl Saved {
             format: FORMAT,
             name: cluster.name.clone(),
             kubernetes: cluster.kubernetes.clone(),
-            time: Stamp::now().wall,
+            time: now(cluster).await?,
             image: find::reference(&image).to_owned(),
             image_id: image.id,
             network: Subnet::of(cluster.first().address).host(0),
@@ -214,9 +215,7 @@ impl Saved {
     /// # Errors
     /// What was still missing.
     pub async fn wait_until_ready(&self, cluster: &Cluster, stop: &Stop) -> Result<Stamp> {
-        // the engine may run in a virtual machine with another clock
-        let now = cluster.first().run_quietly(&["date", "--iso-8601=seconds"], COMMAND).await?;
-        let started = now.trim().parse().map_err(|e| ForkError::Refused(format!("cannot read the time in a node: {e}")))?;
+        let started = now(cluster).await?;
         let patience = Patience { limit: RESTART, every: Duration::from_millis(200), stop: stop.soft.clone() };
         let serving =
             wait("an API server", &patience, async || cluster.serving().await.map_or_else(Attempt::NotYet, Attempt::Done)).await?;
@@ -241,6 +240,11 @@ impl Saved {
         for node in cluster.control_planes().filter(|node| nodes().any(|name| name == node.name)) {
             cluster.api_server(node).await.map_err(|why| format!("the API server of {}: {why}", node.name))?;
         }
+        let dns: Value = serde_json::from_str(&cluster.ask_api(DNS_PODS).await?).map_err(|e| e.to_string())?;
+        let mut dns = dns["items"].as_array().into_iter().flatten().filter(|pod| nodes().any(|name| pod["spec"]["nodeName"] == name));
+        if !dns.all(|pod| is_ready_again(pod, self.time)) {
+            return Err("CoreDNS is not ready".into());
+        }
         let (ready, _) = cluster.ready_nodes().await?;
         nodes().find(|name| !ready.iter().any(|node| node == name)).map_or(Ok(()), |name| Err(format!("{name} is not Ready")))
     }
@@ -261,6 +265,19 @@ async fn pack(cluster: &Cluster, stop: &Stop) -> Result<()> {
 /// Works on all nodes in parallel, and returns the first error after all have finished.
 async fn on_each<T, E: Into<ForkError>>(cluster: &Cluster, work: impl AsyncFn(&Node) -> Result<T, E>) -> Result<()> {
     join_all(cluster.nodes.iter().map(|node| work(node))).await.into_iter().try_for_each(|done| done.map(drop).map_err(Into::into))
+}
+
+/// The time in the nodes: the engine may run in a virtual machine with another clock.
+async fn now(cluster: &Cluster) -> Result<Timestamp> {
+    let now = cluster.first().run_quietly(&["date", "--iso-8601=seconds"], COMMAND).await?;
+    now.trim().parse().map_err(|e| ForkError::Refused(format!("cannot read the time in a node: {e}")))
+}
+
+/// Is the pod's container ready, and is that not just its saved status?
+fn is_ready_again(pod: &Value, saved: Timestamp) -> bool {
+    let container = &pod["status"]["containerStatuses"][0];
+    let started = container["state"]["running"]["startedAt"].as_str().and_then(|time| time.parse().ok());
+    container["ready"] == true && started > Some(saved)
 }
 
 fn renewed(lease: &str) -> Option<Timestamp> {

@@ -266,6 +266,8 @@ fn a_fork_has_the_saved_state(cluster: &Kept, saved: &str, state: &str) {
     let leases = cluster.script("kubectl -n kube-node-lease get leases -o 'jsonpath={..renewTime}'");
     let renewed = leases.split_whitespace().filter(|time| time.parse::<jiff::Timestamp>().expect("a time") > began);
     assert_eq!(renewed.count(), 4, "each kubelet runs: {leases}");
+    let dns = cluster.script("kubectl -n kube-system get pods -l k8s-app=kube-dns -o 'jsonpath={..containerStatuses[0].ready}'");
+    assert_eq!(dns.trim(), "true true");
     assert_eq!(state_of(cluster), state);
 }
 
