@@ -359,16 +359,24 @@ fn compared(new: &[Duration], old: &[Duration]) -> Option<String> {
     if new.len().min(old.len()) < ENOUGH {
         return None;
     }
+    let result = difference(new, old);
     let quarters =
         |times: &[Duration]| Some([quantile(times, 0.25)?, quantile(times, 0.5)?, quantile(times, 0.75)?].map(|t| t.as_secs_f64()));
     let [new, old] = [quarters(new)?, quarters(old)?];
     let cell = |[low, half, high]: [f64; 3]| format!("{half:.1} s ({low:.1}–{high:.1})");
-    let result = match () {
-        () if new[0] > old[2] => "slower",
-        () if new[2] < old[0] => "faster",
-        () => "no clear difference",
-    };
     Some(format!("{} | {} | {:.2} | {result}", cell(new), cell(old), new[1] / old[1]))
+}
+
+/// The Mann-Whitney test: chance alone gives more than two standard deviations in less than 5 % of all comparisons.
+fn difference(new: &[Duration], old: &[Duration]) -> &'static str {
+    let count = |of: fn(&Duration, &Duration) -> bool| new.iter().map(|new| old.iter().filter(|old| of(new, old)).count()).sum::<usize>();
+    let (slower, faster) = (count(Duration::gt), count(Duration::lt));
+    let variance = new.len() * old.len() * (new.len() + old.len() + 1) / 3;
+    match () {
+        () if slower.abs_diff(faster).pow(2) <= 4 * variance => "no clear difference",
+        () if slower > faster => "slower",
+        () => "faster",
+    }
 }
 
 #[cfg(test)]
@@ -483,6 +491,14 @@ mod tests {
             rounds.extend(new.into_iter().map(|showed| ("bugs/one", NEW, showed)));
             rounds.extend(old.into_iter().map(|showed| ("bugs/one", OLD, showed)));
             assert_eq!(comparison(&rounds).page().1, finding, "row {at}");
+        }
+    }
+
+    #[test]
+    fn a_difference_that_chance_explains_is_not_reported() {
+        let old = [25, 31, 31, 32, 32].map(Duration::from_secs);
+        for (new, wanted) in [([30, 33, 34, 34, 35], "no clear difference"), ([33; 5], "slower"), ([20; 5], "faster")] {
+            assert_eq!(difference(&new.map(Duration::from_secs), &old), wanted);
         }
     }
 

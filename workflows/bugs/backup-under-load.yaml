@@ -13,7 +13,7 @@ cluster:
   name: backup-load
   kubernetes: "{{ .vars.kubernetes }}"
 knownBad:
-- kubeadm: {"1.37": "<1.37.3"}
+- kubeadm: {"1.36": "<=1.36.3", "1.37": "<1.37.3"}
   issue: kubernetes/kubeadm#3324
   fails: {step: upgrade, error: cannot stat}
 tasks:
