@@ -1,4 +1,4 @@
-//! Every step of the language on one real cluster, which grows, loses a member, gets it back and shrinks.
+//! Every step of the language on real clusters: one grows, loses a member, gets it back and shrinks; two others are upgraded and restored.
 
 use std::path::Path;
 
@@ -50,17 +50,23 @@ tasks:
 - {name: fire, fault: {id: fire, do: {kill: {what: node, nodes: cp3}}}}
 - {name: replace, timeout: 5m, replace: {nodes: cp3}, expect: {members: {voters: 3, started: 3}}}
 - {name: shrink, timeout: 3m, scale: {controlPlanes: 1, workers: 0}, expect: {members: {voters: 1, started: 1}, nodes: {ready: 1}}}
+- {name: logs, export: {to: DIR/logs}}
+- {name: delete, force: true, delete: {}}
+"#;
+
+const UPGRADE: &str = "
 - {name: upgrade, timeout: 8m, upgrade: {to: v1.36, etcd: 3.7.4}, expect: {lostWrites: {max: 0}}}
 - {name: downgrade, timeout: 5m, downgrade: {to: 3.6.16}, expect: {members: {voters: 1, started: 1}, lostWrites: {max: 0}}}
+";
+
+const RESTORE: &str = "
 - {name: renew, timeout: 3m, certs: {}}
 - {name: backup, backup: {}}
 - {name: truncated, exec: {nodes: cp1, script: 'cp /var/lib/etcd-backup.db /root; truncate -s 50K /var/lib/etcd-backup.db'}}
 - {name: not with this, ignoreError: true, restore: {}}
 - {name: whole again, exec: {nodes: cp1, script: 'cp /root/etcd-backup.db /var/lib/etcd-backup.db'}}
 - {name: restore, timeout: 5m, restore: {}, expect: {members: {voters: 1, started: 1}, lostWrites: {max: 0}}}
-- {name: logs, export: {to: DIR/logs}}
-- {name: delete, force: true, delete: {}}
-"#;
+";
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
@@ -90,10 +96,6 @@ fn every_step_does_what_it_says_on_a_real_cluster() {
         "etcd of real-steps-control-plane-",
         "container real-steps-control-plane-2 has exited with code 137, and is running again",
         "real-steps-worker-1 has left the cluster, and its container was removed",
-        "static pods run v1.36.3, etcd 3.7.4-0",
-        "etcd of real-steps-control-plane-1 runs 3.6.16",
-        "cannot restore real-steps-control-plane-1: ",
-        "in addition, the restore has undone",
     ] {
         assert!(said.contains(words), "{words}:\n{said}");
     }
@@ -102,4 +104,24 @@ fn every_step_does_what_it_says_on_a_real_cluster() {
     assert_eq!(std::fs::read_link(back.join("link")).expect("a link"), Path::new("run.sh"));
     assert!(dir.path().join("logs/real-steps-control-plane-1/kubelet.log").exists());
     assert!(!dir.path().join("logs/real-steps-control-plane-2").exists(), "it has left");
+}
+
+/// In parallel, because both mostly wait for the kubelet.
+#[test]
+#[ignore = "needs an engine and joinder's images"]
+fn one_control_plane_is_upgraded_and_another_is_restored() {
+    let passes = |name: &str, tasks: &str, wanted: [&str; 2]| {
+        let dir = tempfile::tempdir().expect("a folder");
+        let file = dir.path().join("steps.yaml");
+        let head = "version: 2\ncluster: {loadBalancer: true}\ntasks:\n- {name: init, timeout: 5m, init: {}, expect: {nodes: {ready: 1}}}";
+        std::fs::write(&file, [head, tasks].concat()).expect("written");
+        let output = workflow(&file, name, &dir.path().join("artifacts"), &[]);
+        let said = text(&output);
+        assert!(output.status.success() && wanted.iter().all(|words| said.contains(words)), "{wanted:?}:\n{said}");
+        assert_eq!(left(name), [""; 0]);
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| passes("real-up", UPGRADE, ["static pods run v1.36.3, etcd 3.7.4-0", "real-up-control-plane-1 runs 3.6.16"]));
+        passes("real-back", RESTORE, ["cannot restore real-back-control-plane-1: ", "in addition, the restore has undone"]);
+    });
 }
