@@ -39,7 +39,7 @@ pub(super) struct Entry {
     pub(super) kubernetes: String,
     pub(super) etcd: String,
     pub(super) image: String,
-    custom: Vec<String>,
+    pub(super) custom: Vec<String>,
     round: u32,
     seed: u64,
     pub(super) outcome: Outcome,
@@ -119,10 +119,22 @@ impl Entry {
         })
     }
 
-    /// A readable name: `join/matrix order=serial, custom kubeadm`.
-    fn name(&self) -> String {
+    /// Its row in the table: a name such as `join/matrix order=serial, custom kubeadm`, and the versions of Kubernetes and etcd.
+    fn row(&self) -> [String; 3] {
         let case = format!("{} {}", self.workflow, self.case);
-        [&[case.trim_end().to_owned()], &self.custom[..]].concat().join(", custom ")
+        let name = [&[case.trim_end().to_owned()], &self.custom[..]].concat().join(", custom ");
+        // clusters with only etcd have no Kubernetes version
+        let version = |version: &String| if version.is_empty() { "–".to_owned() } else { version.clone() };
+        [name, version(&self.kubernetes), version(&self.etcd)]
+    }
+
+    /// The reasons to list below the table, if it has this outcome. A round that passed only has some if it showed a known bug.
+    fn reasons_for(&self, outcome: Outcome) -> Option<&[Reason]> {
+        match outcome {
+            _ if self.outcome != outcome => None,
+            Outcome::Passed => (!self.known.is_empty()).then_some(&self.known),
+            _ => Some(&self.reasons),
+        }
     }
 }
 
@@ -210,7 +222,7 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<(Vec<Entry>, Vec<String>)> {
             let format = serde_json::from_slice::<Head>(&bytes).map(|head| head.format);
             let why = match serde_json::from_slice::<Entry>(&bytes) {
                 _ if format.is_ok_and(|format| format > FORMAT) => "newer format; use the joinder version that wrote them",
-                Ok(round) if seen.insert((round.run.clone(), round.name(), round.round)) => {
+                Ok(round) if seen.insert((round.run.clone(), round.row(), round.round)) => {
                     rounds.push(round);
                     continue;
                 }
@@ -233,12 +245,9 @@ struct Head {
 }
 
 fn table(rounds: &[Entry]) -> String {
-    // by case and versions
     let mut cells: BTreeMap<_, (Tally, Vec<&Entry>)> = BTreeMap::new();
-    // clusters with only etcd have no Kubernetes version
-    let version = |version: &String| if version.is_empty() { "–".to_owned() } else { version.clone() };
     for round in rounds {
-        let (tally, all) = cells.entry((round.name(), version(&round.kubernetes), version(&round.etcd))).or_default();
+        let (tally, all) = cells.entry(round.row()).or_default();
         tally.add(round.outcome, round.ms.joins.map(Duration::from_millis));
         all.push(round);
     }
@@ -247,23 +256,27 @@ fn table(rounds: &[Entry]) -> String {
                     |---|---|---|---|---|---|---|---|---|\n"
             .to_owned();
     let or = |value: Option<String>| value.unwrap_or_else(|| "–".into());
-    for ((name, kubernetes, etcd), (tally, _)) in &cells {
-        let cell = [name, kubernetes, etcd].map(|text| markdown(text)).join(" | ");
+    for (row, (tally, _)) in &cells {
+        let cell = row.each_ref().map(|text| markdown(text)).join(" | ");
         let rate = or(tally.failure_rate().map(|most| format!("≤ {most}")));
         let (half, most) = (or(tally.joins(0.5)), or(tally.joins(0.95)));
         let Tally { failed, inconclusive, .. } = tally;
         let _ = writeln!(text, "| {cell} | {} | {failed} | {rate} | {half} | {most} | {inconclusive} |", tally.conclusive());
     }
-    for (outcome, title) in [(Outcome::Failed, "Failures"), (Outcome::Inconclusive, "Inconclusive rounds")] {
+    for (outcome, title) in [
+        (Outcome::Failed, "Failures"),
+        (Outcome::Passed, "Known bugs that appeared, which do not count as failures"),
+        (Outcome::Inconclusive, "Inconclusive rounds"),
+    ] {
         let mut lines = String::new();
-        for ((name, kubernetes, etcd), (_, all)) in &cells {
-            let mut alike: BTreeMap<Vec<&str>, Vec<&Entry>> = BTreeMap::new();
-            for round in all.iter().filter(|round| round.outcome == outcome) {
-                alike.entry(round.reasons.iter().map(|reason| reason.check.as_str()).collect()).or_default().push(round);
+        for ([name, kubernetes, etcd], (_, all)) in &cells {
+            let mut alike: BTreeMap<Vec<&str>, Vec<_>> = BTreeMap::new();
+            for (round, reasons) in all.iter().filter_map(|round| Some((round, round.reasons_for(outcome)?))) {
+                alike.entry(reasons.iter().map(|reason| reason.check.as_str()).collect()).or_default().push((round, reasons));
             }
             for alike in alike.values() {
-                let (count, first) = (alike.len(), alike[0]);
-                let reasons = first.reasons.iter().map(|reason| format!("{}: {}", reason.check, reason.saw)).collect::<Vec<_>>().join("; ");
+                let (count, (first, reasons)) = (alike.len(), alike[0]);
+                let reasons = reasons.iter().map(|reason| format!("{}: {}", reason.check, reason.saw)).collect::<Vec<_>>().join("; ");
                 let what = markdown(&format!("{name}, Kubernetes {kubernetes}, etcd {etcd}: {count} × {reasons}"));
                 let _ = writeln!(lines, "- {what} (first in run {} round {}, seed {})", markdown(&first.run), first.round, first.seed);
             }
@@ -295,6 +308,30 @@ mod tests {
         let merged = merge(&[ledger(dir.path())]).expect("read");
         assert_eq!(merged.doubts, [""; 0]);
         insta::assert_snapshot!("ledger_table", merged.table);
+    }
+
+    /// The table of a passed round and a copy of it in which `from` is replaced by `to`.
+    fn with_changed_copy(from: &str, to: &str) -> Merged {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = ledger(dir.path());
+        let whole = std::fs::read_to_string(&path).expect("text");
+        let first = whole.lines().next().expect("a round");
+        std::fs::write(&path, format!("{}\n{first}\n", first.replace(from, to))).expect("written");
+        merge(&[path]).expect("read")
+    }
+
+    #[test]
+    fn cases_of_one_run_that_only_differ_in_a_version_are_all_counted() {
+        for (from, to) in [("v1.36.3", "v1.37.3"), ("3.6.16", "3.7.3")] {
+            let Merged { table, doubts } = with_changed_copy(from, to);
+            assert!(doubts.is_empty() && table.contains(from) && table.contains(to), "{doubts:?}\n{table}");
+        }
+    }
+
+    #[test]
+    fn a_known_bug_is_listed_although_its_round_passed() {
+        let table = with_changed_copy(r#""known":[]"#, r#""known":[{"check":"join","saw":"3 writes are gone"}]"#).table;
+        assert!(table.contains("Known bugs") && table.contains("1 × join: 3 writes are gone"), "{table}");
     }
 
     #[test]
