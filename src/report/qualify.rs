@@ -169,6 +169,8 @@ impl Comparison {
     /// If a file cannot be read.
     pub fn read(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
         (self.rounds, self.skipped) = ledger::read(ledgers)?;
+        // a round with a custom program says nothing about a release
+        self.rounds.retain(|round| round.custom.is_empty() && [&self.new, &self.old].contains(&&round.kubernetes));
         Ok(self.skipped.clone())
     }
 
@@ -259,6 +261,9 @@ impl Comparison {
         };
         let mut text = format!("# Kubernetes {new} compared with {old}\n\n**{verdict}**{open}\n\n");
         text.extend(groups.iter().map(|(group, tests)| format!("- {}: {}\n", self.heading(*group), tests.len())));
+        let (summary, times) =
+            self.times().unwrap_or_else(|| (format!("not compared, which takes {ENOUGH} rounds with each version"), String::new()));
+        let _ = writeln!(text, "- Times: {summary}");
         text += &self.method();
         for skipped in &self.skipped {
             let _ = writeln!(text, "\nWarning: {}", markdown(skipped));
@@ -271,8 +276,7 @@ impl Comparison {
                 _ => tests.iter().map(|test| self.problem(test)).collect(),
             };
         }
-        text += &self.times();
-        (text, finding)
+        (text + &times, finding)
     }
 
     fn heading(&self, group: Group) -> String {
@@ -280,7 +284,7 @@ impl Comparison {
             Group::Worse => format!("New problems in {}", self.new),
             Group::Fixed => format!("Fixed since {}", self.old),
             Group::Both => "Problems of both versions".into(),
-            Group::Passed => format!("Passed with {}", self.new),
+            Group::Passed => "No problem found".into(),
             Group::Open => "No result yet".into(),
         }
     }
@@ -291,7 +295,7 @@ impl Comparison {
         let etcd = Vec::from_iter(etcd).join(" or");
         format!(
             "\nEach test creates a real cluster with kubeadm and etcd{etcd}, which may not be kubeadm's default. Most tests then cause a \
-             fault on purpose. A result is that of one round, unless it gives a number. In upgrades, the version is the one that is upgraded to.\n"
+             fault on purpose. A result is that of one round, unless it gives a number. An upgrade counts for its target version.\n"
         )
     }
 
@@ -335,22 +339,23 @@ impl Comparison {
         text
     }
 
-    /// How long the first test took.
-    fn times(&self) -> String {
-        let Some(test) = self.tests.first() else { return String::new() };
-        let times = |side, of: fn(&Entry) -> Option<u64>| {
-            let passed = self.rounds(test, side).filter(|round| round.outcome == Outcome::Passed);
-            passed.filter_map(of).map(Duration::from_millis).collect::<Vec<_>>()
+    /// How long the first test took: a few words, and a part of the page. `None` with too few rounds.
+    fn times(&self) -> Option<(String, String)> {
+        let test = self.tests.first()?;
+        let row = |what: &str, of: fn(&Entry) -> Option<u64>| {
+            let [new, old] = [Side::New, Side::Old].map(|side| {
+                let passed = self.rounds(test, side).filter(|round| round.outcome == Outcome::Passed);
+                passed.filter_map(of).map(Duration::from_millis).collect::<Vec<_>>()
+            });
+            let (cells, result) = (compared(&new, &old)?, difference(&new, &old));
+            Some((format!("{result} in {what}"), format!("| {what} | {cells} | {result} |\n")))
         };
-        let row = |what: &str, of| Some(format!("| {what} | {} |\n", compared(&times(Side::New, of), &times(Side::Old, of))?));
-        let rows = [row("`kubeadm init`", |round| round.ms.init), row("all joins", |round| round.ms.joins)];
-        let rows: String = rows.into_iter().flatten().collect();
-        if rows.is_empty() {
-            return format!("\n## Times\n\nNot compared: that takes {ENOUGH} rounds with each version.\n");
-        }
+        let rows = [row("`kubeadm init`", |round| round.ms.init), row("the joins", |round| round.ms.joins)];
+        let (words, rows): (Vec<String>, String) = rows.into_iter().flatten().unzip();
         let (what, new, old) = (markdown(&test.summary), &self.new, &self.old);
         let head = "the median, and the middle half of all rounds in brackets";
-        format!("\n## Times\n\n{what}: {head}.\n\n| | {new} | {old} | ratio | |\n|---|---|---|---|---|\n{rows}")
+        let part = format!("\n## Times\n\n{what}: {head}.\n\n| | {new} | {old} | ratio | |\n|---|---|---|---|---|\n{rows}");
+        (!words.is_empty()).then(|| (words.join(", "), part))
     }
 }
 
@@ -359,12 +364,11 @@ fn compared(new: &[Duration], old: &[Duration]) -> Option<String> {
     if new.len().min(old.len()) < ENOUGH {
         return None;
     }
-    let result = difference(new, old);
     let quarters =
         |times: &[Duration]| Some([quantile(times, 0.25)?, quantile(times, 0.5)?, quantile(times, 0.75)?].map(|t| t.as_secs_f64()));
     let [new, old] = [quarters(new)?, quarters(old)?];
     let cell = |[low, half, high]: [f64; 3]| format!("{half:.1} s ({low:.1}–{high:.1})");
-    Some(format!("{} | {} | {:.2} | {result}", cell(new), cell(old), new[1] / old[1]))
+    Some(format!("{} | {} | {:.2}", cell(new), cell(old), new[1] / old[1]))
 }
 
 /// The Mann-Whitney test: chance alone gives more than two standard deviations in less than 5 % of all comparisons.
@@ -509,6 +513,16 @@ mod tests {
         let mut all = comparison(&[]);
         all.read(&[ledger.path().to_owned()]).expect("read");
         assert!(all.page().0.contains("1 line skipped"), "{}", all.page().0);
+    }
+
+    #[test]
+    fn a_round_with_a_custom_program_does_not_count_for_the_release() {
+        let mut all = comparison(&[("join/parallel", NEW, Passes(1))]);
+        all.rounds[0].custom.push("kubeadm".into());
+        let ledger = tempfile::NamedTempFile::new().expect("a file");
+        serde_json::to_writer(&ledger, &all.rounds[0]).expect("written");
+        assert_eq!(all.read(&[ledger.path().to_owned()]).expect("read"), [""; 0]);
+        assert_eq!(all.page().1, Finding::Unknown);
     }
 
     #[test]
