@@ -53,7 +53,7 @@ pub(super) fn text(run: &State, artifacts: Option<&Result<PathBuf, String>>, col
     if several {
         lines.push((Tone::Plain, format!("cases        {}", frame::cases(run))));
     }
-    lines.extend(rounds::lines(run).into_iter().map(|line| (Tone::Plain, format!("rounds     {line}"))));
+    lines.extend(rounds::lines(run).into_iter().map(|line| (Tone::Plain, format!("rounds       {line}"))));
     let tone = if exit == 0 { Tone::Good } else { Tone::Bad };
     // see cli/run.rs: a pass cannot be verified if its record is incomplete
     let code = match exit {
