@@ -201,7 +201,7 @@ fn every_command_prints_what_is_shown() {
 fn every_shown_run_of_an_example_can_be_planned() {
     const FOLDERS: [&str; 8] = ["bugs/", "capi/", "cluster/", "etcd/", "faults/", "join/", "oracle/", "workflows/"];
     let texts: String = pages().iter().map(|page| read(page)).collect();
-    let ends = |text: &str| text.find(['`', '\n']).into_iter().chain(text.find(" #")).min().unwrap_or(text.len());
+    let ends = |text: &str| text.find(['`', '\n']).into_iter().chain(text.find(" #")).chain(text.find(" &")).min().unwrap_or(text.len());
     let commands: BTreeSet<&str> = texts.match_indices("joinder run ").map(|(at, _)| &texts[at..at + ends(&texts[at..])]).collect();
     let commands: Vec<&str> =
         commands.into_iter().filter(|command| FOLDERS.iter().any(|folder| command[12..].starts_with(folder))).collect();
