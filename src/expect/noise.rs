@@ -17,11 +17,11 @@ pub(super) fn bound(record: &ClusterState, bounds: &Compare<Span>, (least, most)
 }
 
 /// Adds the noise to the observed result.
-pub(super) fn beside(saw: String, verdict: Verdict, noise: Option<&Noise>) -> String {
+pub(super) fn mention(saw: String, verdict: Verdict, noise: Option<&Noise>) -> String {
     match (noise, verdict) {
         (None, _) => saw,
         (Some(noise), Verdict::Inconclusive) => format!("{saw}; but {}", noise.words),
-        (Some(noise), _) => format!("{saw}; that {} changes nothing", noise.words),
+        (Some(noise), _) => format!("{saw}; the verdict holds although {}", noise.words),
     }
 }
 

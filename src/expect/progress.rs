@@ -92,7 +92,7 @@ impl Expectation for Progress {
             ),
         };
         let verdict = noise::bound(seen.state, &bounds, (took, took), noise.is_some());
-        judgement(verdict, noise::beside(saw, verdict, noise.as_ref()))
+        judgement(verdict, noise::mention(saw, verdict, noise.as_ref()))
     }
 }
 

@@ -117,7 +117,7 @@ fn one(wanted: &Promotion, record: &ClusterState, life: &Life, to: Stamp, noise:
     let (least, most) = (took.saturating_sub(end.unsure), took + start.unsure);
     let verdict = noise::bound(record, &wanted.bounds(), (least, most), noise.is_some_and(|noise| noise.slow_disk));
     let saw = format!("{} ({} to {})", human(took), human(least), human(most));
-    judgement(verdict, noise::beside(saw, verdict, noise), evidence)
+    judgement(verdict, noise::mention(saw, verdict, noise), evidence)
 }
 
 #[cfg(test)]
@@ -172,9 +172,9 @@ mod tests {
             noisy.measures.looked("cp-1", &looks);
             noisy
         };
-        let words = "9 of 13 looks at etcd on cp-1 could not be made in time";
+        let words = "9 of 13 samples of etcd on cp-1 could not be taken in time";
         assert_eq!(verdict(&noisy(2_000), 0, 4), (Verdict::Inconclusive, format!("3.0s (1.0s to 5.0s); but {words}")));
-        assert_eq!(verdict(&noisy(2_000), 0, 5), (Verdict::Pass, format!("3.0s (1.0s to 5.0s); that {words} changes nothing")));
+        assert_eq!(verdict(&noisy(2_000), 0, 5), (Verdict::Pass, format!("3.0s (1.0s to 5.0s); the verdict holds although {words}")));
         assert_eq!(verdict(&noisy(100), 0, 2).0, Verdict::Fail, "at the best it was too long");
     }
 

@@ -139,7 +139,7 @@ fn judgement(
         None => format!("{who} was not observed until its end"),
     });
     let saw = if seen.is_empty() { "no node joined in this step".to_owned() } else { words.collect::<Vec<_>>().join(", ") };
-    let saw = noise::beside(saw, verdict, noise);
+    let saw = noise::mention(saw, verdict, noise);
     Judgement { name: format!("time {name}"), verdict, wanted: bounds.to_string(), saw, evidence }
 }
 
@@ -217,6 +217,6 @@ mod tests {
         assert!(saw.contains("cp-2 took 20.0s; but the disk was slow"), "{saw}");
         let (verdict, saw) = judged(60);
         assert_eq!(verdict, Verdict::Pass);
-        assert!(saw.contains("cp-2 took 20.0s; that the disk was slow"), "{saw}");
+        assert!(saw.contains("cp-2 took 20.0s; the verdict holds although the disk was slow"), "{saw}");
     }
 }

@@ -146,7 +146,7 @@ impl Expectation for WriteGap {
                 Err(why) => (Verdict::Inconclusive, why.clone(), Vec::new()),
                 Ok(own) => one(kind, bounds, own, record, (from, to), &seconds, noise.is_some()),
             };
-            let saw = noise::beside(saw, verdict, noise.as_ref());
+            let saw = noise::mention(saw, verdict, noise.as_ref());
             Some(Judgement { name: name.into(), verdict, wanted: bounds.to_string(), saw, evidence })
         });
         judged.collect()
@@ -409,7 +409,7 @@ mod tests {
         }
         let (verdict, saw) = judged(&most(2_000), &record).remove(0);
         assert_eq!(verdict, Verdict::Inconclusive);
-        assert!(saw.ends_with("looks at etcd on cp-1 could not be made in time"), "{saw}");
+        assert!(saw.ends_with("samples of etcd on cp-1 could not be taken in time"), "{saw}");
     }
 
     #[test]

@@ -83,9 +83,9 @@ fn every_step_does_what_it_says_on_a_real_cluster() {
 
     let output = workflow(&file, NAME, &dir.path().join("artifacts"), &[]);
     let said = text(&output);
-    // Twenty steps on one disk: a promotion behind them may be inconclusive for its noise, and for nothing else.
+    // Twenty steps on one disk: a promotion after them may be inconclusive for its noise, and for nothing else.
     let doubts: Vec<&str> = said.lines().filter(|line| line.starts_with("INCONCLUSIVE")).collect();
-    let noise = |line: &&str| line.contains("the disk was slow before anything was done") || line.contains("could not be made in time");
+    let noise = |line: &&str| line.contains("the disk was slow before anything was done") || line.contains("could not be taken in time");
     assert!(doubts.iter().all(noise), "{said}");
     assert_eq!(output.status.code(), Some(if doubts.is_empty() { 0 } else { 102 }), "{said}");
     assert_eq!(left(NAME), [""; 0]);

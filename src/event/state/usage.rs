@@ -161,7 +161,7 @@ impl Measures {
         self.looks.iter().find_map(|(node, (_, _, made, late))| {
             let (made, late) = (made.grown(from, to).unwrap_or(0), late.grown(from, to).unwrap_or(0));
             let many = late * MISSED.1 > (made + late) * MISSED.0;
-            let words = || format!("{late} of {} looks at etcd on {node} could not be made in time", made + late);
+            let words = || format!("{late} of {} samples of etcd on {node} could not be taken in time", made + late);
             many.then(|| Noise { words: words(), slow_disk: false })
         })
     }
@@ -211,7 +211,7 @@ mod tests {
         }
         measures.looked("cp-2", &EtcdSample { error: Some("refused".into()), ..looks(3, 1, 60) });
         let said = measures.noise(at(2), at(2)).map(|noise| noise.words);
-        assert_eq!(said.as_deref(), Some("10 of 20 looks at etcd on cp-1 could not be made in time"));
+        assert_eq!(said.as_deref(), Some("10 of 20 samples of etcd on cp-1 could not be taken in time"));
         assert_eq!(measures.noise(at(3), at(3)), None);
         measures.looked("cp-2", &looks(4, 1, 7));
         assert_eq!(measures.noise(at(4), at(4)), None, "it was the first answer after a silence");
