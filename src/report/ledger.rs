@@ -2,7 +2,7 @@
 //!
 //! A ledger may come from other versions of joinder and may be merged by hand, so its lines are not trusted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufReader, Write};
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::github::markdown;
 use super::rebuild::line;
 use super::rounds::{Outcome, Tally};
-use super::tone::cut;
+use super::tone::shorten;
 use crate::event::{Case, INVARIANTS, State, Task, Verdict, Work};
 use crate::sys::file::{open_regular, replaceable};
 
@@ -128,6 +128,18 @@ impl Entry {
         [name, version(&self.kubernetes), version(&self.etcd)]
     }
 
+    /// Takes a copy of this round if it is worse, so that the order of ledgers cannot hide a failure. Returns why one is skipped.
+    fn keep_worse(&mut self, copy: Self) -> &'static str {
+        let result = |round: &Self| (round.outcome, round.known.len());
+        if result(&copy) == result(self) {
+            return "round already counted";
+        }
+        if result(&copy) > result(self) {
+            *self = copy;
+        }
+        "round already counted with another result; the worse one counts"
+    }
+
     /// The reasons to list below the table, if it has this outcome. A round that passed only has some if it showed a known bug.
     fn reasons_for(&self, outcome: Outcome) -> Option<&[Reason]> {
         match outcome {
@@ -149,7 +161,7 @@ fn workflow(file: &Path) -> String {
 fn reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     let reason = |check: String, saw: &str| Reason {
         check: case.without_cluster(&check),
-        saw: cut(&case.without_cluster(saw).replace('\n', " "), REASON),
+        saw: shorten(&case.without_cluster(saw).replace('\n', " "), REASON),
     };
     let steps = case.tasks.iter().filter(|task| verdict == Verdict::Fail && task.failed());
     let steps = steps.filter_map(|task| Some(reason(task.plan.name.clone(), &task.trouble()?)));
@@ -213,7 +225,7 @@ pub fn merge(files: &[PathBuf]) -> io::Result<Merged> {
 
 /// The rounds of all ledgers, and what was left out. An invalid line is reported and skipped.
 pub(super) fn read(files: &[PathBuf]) -> io::Result<(Vec<Entry>, Vec<String>)> {
-    let (mut rounds, mut doubts, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let (mut rounds, mut doubts, mut places) = (Vec::<Entry>::new(), Vec::new(), BTreeMap::new());
     for path in files {
         let mut skipped: BTreeMap<&str, usize> = BTreeMap::new();
         let failed = |e: io::Error| io::Error::new(e.kind(), format!("cannot read {}: {e}", path.display()));
@@ -222,11 +234,14 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<(Vec<Entry>, Vec<String>)> {
             let format = serde_json::from_slice::<Head>(&bytes).map(|head| head.format);
             let why = match serde_json::from_slice::<Entry>(&bytes) {
                 _ if format.is_ok_and(|format| format > FORMAT) => "newer format; use the joinder version that wrote them",
-                Ok(round) if seen.insert((round.run.clone(), round.row(), round.round)) => {
-                    rounds.push(round);
-                    continue;
+                Ok(round) => {
+                    let place = *places.entry((round.run.clone(), round.row(), round.round)).or_insert(rounds.len());
+                    let Some(counted) = rounds.get_mut(place) else {
+                        rounds.push(round);
+                        continue;
+                    };
+                    counted.keep_worse(round)
                 }
-                Ok(_) => "round already counted",
                 Err(_) if whole => "not a valid round",
                 Err(_) => "the last line is incomplete",
             };
@@ -316,7 +331,7 @@ mod tests {
         let path = ledger(dir.path());
         let whole = std::fs::read_to_string(&path).expect("text");
         let first = whole.lines().next().expect("a round");
-        std::fs::write(&path, format!("{}\n{first}\n", first.replace(from, to))).expect("written");
+        std::fs::write(&path, format!("{first}\n{}\n", first.replace(from, to))).expect("written");
         merge(&[path]).expect("read")
     }
 
@@ -332,6 +347,22 @@ mod tests {
     fn a_known_bug_is_listed_although_its_round_passed() {
         let table = with_changed_copy(r#""known":[]"#, r#""known":[{"check":"join","saw":"3 writes are gone"}]"#).table;
         assert!(table.contains("Known bugs") && table.contains("1 × join: 3 writes are gone"), "{table}");
+    }
+
+    #[test]
+    fn a_copy_that_passed_does_not_hide_a_failure() {
+        let Merged { table, doubts } = with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
+        assert!(table.contains("| 1 | 1 | ≤ 100.0 % |"), "{table}");
+        assert!(matches!(&doubts[..], [doubt] if doubt.contains("another result")), "{doubts:?}");
+    }
+
+    #[test]
+    fn a_long_reason_still_says_why_the_round_is_inconclusive() {
+        let mut run = run_of(&Script::rounds());
+        let case = &mut run.done[6];
+        case.tasks[0].verdicts[0].judgement.saw = format!("4.3s{}; but the disk was slow", ", reader: 9 failed".repeat(30));
+        let saw = &reasons(case, Verdict::Inconclusive)[0].saw;
+        assert!(saw.starts_with("4.3s") && saw.ends_with("; but the disk was slow") && saw.chars().count() <= REASON, "{saw}");
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::github::markdown;
 use super::ledger::{self, Entry, Reason};
 use super::rounds::{Outcome, quantile};
-use super::tone::cut;
+use super::tone::shorten;
 use crate::expect::KNOWN_BAD;
 use crate::sys::shell;
 
@@ -322,7 +322,8 @@ impl Comparison {
                 let _ = writeln!(text, "  - See <https://github.com/{}>", markdown(&issue.replace('#', "/issues/")));
             }
             let version = if new.failed.is_empty() { &self.old } else { &self.new };
-            let _ = writeln!(text, "  - Error with {version}: {}\n  - Repeat it: {}", markdown(&cut(&why.saw, ERROR)), test.command(round));
+            let _ =
+                writeln!(text, "  - Error with {version}: {}\n  - Repeat it: {}", markdown(&shorten(&why.saw, ERROR)), test.command(round));
         }
         text
     }

@@ -10,14 +10,14 @@ use crate::sys::clock::human;
 /// Confidence level of the bound.
 const SURE: f64 = 0.95;
 
-/// The result of a round.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The result of a round, the worst last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Outcome {
     Passed,
-    Failed,
     /// Something could not be observed, or the machine was too busy.
     Inconclusive,
+    Failed,
 }
 
 impl Outcome {

@@ -110,6 +110,16 @@ pub(super) fn cut(text: &str, columns: usize) -> String {
     console::truncate_str(text, columns, if columns == 0 { "" } else { "…" }).into_owned()
 }
 
+/// At most this many characters of a message, without its middle: an error ends with its cause, and a verdict with its doubts.
+pub(super) fn shorten(text: &str, most: usize) -> String {
+    let all: Vec<char> = text.chars().collect();
+    if all.len() <= most {
+        return text.to_owned();
+    }
+    let half = most.saturating_sub(1) / 2;
+    all[..half].iter().chain(&['…']).chain(&all[all.len() - half..]).collect()
+}
+
 /// Plain text in exactly this many columns.
 pub(super) fn fit(text: &str, columns: usize) -> String {
     let text = cut(text, columns);
@@ -146,5 +156,12 @@ mod tests {
         }
         assert_eq!(fit("東京都", 4), "東… ");
         assert_eq!(fit("a", 3), "a  ");
+    }
+
+    #[test]
+    fn a_long_message_keeps_its_beginning_and_its_end() {
+        for (text, most, want) in [("abcde", 5, "abcde"), ("abcdef", 5, "ab…ef"), ("東京都庁舎前", 4, "東…前"), ("", 0, "")] {
+            assert_eq!(shorten(text, most), want, "{text} in {most}");
+        }
     }
 }
