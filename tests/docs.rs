@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use joinder::kinder::{plans, plans_of_text};
+use joinder::report::merge;
 use joinder::runner::Request;
 use serde_json::Value;
 
@@ -214,6 +215,18 @@ fn every_shown_run_of_an_example_can_be_planned() {
         let output = Command::new(env!("CARGO_BIN_EXE_joinder")).args(&args).current_dir(root()).output().expect("joinder starts");
         assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
     }
+}
+
+#[test]
+fn the_published_table_has_every_round_of_the_ledgers() {
+    let folder = root().join("docs/results/rounds");
+    let files: BTreeSet<PathBuf> = std::fs::read_dir(folder).expect("listed").map(|entry| entry.expect("an entry").path()).collect();
+    let named = |end: &'static str| files.iter().filter(move |file| file.to_string_lossy().ends_with(end)).cloned();
+    let ledgers: Vec<PathBuf> = named("-parallel.jsonl").chain(named("-two-clusters.jsonl")).collect();
+    let merged = merge(&ledgers).expect("read");
+    assert_eq!(merged.doubts, [""; 0]);
+    let (page, table) = ("docs/results/rounds/README.md", merged.table);
+    assert!(!table.is_empty() && read(page).contains(&table), "put this table into {page}, and update docs/parallel-joins.md:\n{table}");
 }
 
 /// The fragments by which GitHub and mdBook link to headings.
