@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use anyhow::anyhow;
+
 use super::{Ended, diag, show};
 use crate::report::{events, issue, merge, rebuild};
 use crate::runner::Replay;
@@ -12,7 +14,7 @@ pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf]) -> 
         let merged = merge(rounds)?;
         merged.doubts.iter().for_each(warn);
         if merged.table.is_empty() {
-            diag::say("no rounds in these files");
+            return Err(anyhow!("these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes").into());
         }
         return show::write(&merged.table);
     };

@@ -53,7 +53,7 @@ pub(super) struct Entry {
 }
 
 /// Why a round failed, or is inconclusive.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Reason {
     /// The task, and the expectation if one failed.
     pub(super) check: String,
@@ -128,24 +128,26 @@ impl Entry {
         [name, version(&self.kubernetes), version(&self.etcd)]
     }
 
-    /// Takes a copy of this round if it is worse, so that the order of ledgers cannot hide a failure. Returns why one is skipped.
-    fn keep_worse(&mut self, copy: Self) -> &'static str {
-        let result = |round: &Self| (round.outcome, round.known.len());
-        if result(&copy) == result(self) {
+    /// Adds the failures of another line for this round, so that the order of ledgers cannot hide one. Returns why that line is skipped.
+    fn add_copy(&mut self, mut copy: Self) -> &'static str {
+        if (self.outcome, &self.reasons, &self.known) == (copy.outcome, &copy.reasons, &copy.known) {
             return "round already counted";
         }
-        if result(&copy) > result(self) {
-            *self = copy;
+        if copy.outcome > self.outcome {
+            std::mem::swap(self, &mut copy);
         }
+        if copy.outcome == self.outcome {
+            self.reasons.append(&mut copy.reasons);
+        }
+        self.known.append(&mut copy.known);
         "round already counted with another result; the worse one counts"
     }
 
-    /// The reasons to list below the table, if it has this outcome. A round that passed only has some if it showed a known bug.
+    /// The reasons to list below the table for this outcome. Known bugs are listed for `Passed`, however the round ended.
     fn reasons_for(&self, outcome: Outcome) -> Option<&[Reason]> {
         match outcome {
-            _ if self.outcome != outcome => None,
             Outcome::Passed => (!self.known.is_empty()).then_some(&self.known),
-            _ => Some(&self.reasons),
+            _ => (self.outcome == outcome).then_some(&self.reasons),
         }
     }
 }
@@ -219,39 +221,81 @@ pub struct Merged {
 /// # Errors
 /// If a file cannot be read.
 pub fn merge(files: &[PathBuf]) -> io::Result<Merged> {
-    let (rounds, doubts) = read(files)?;
-    Ok(Merged { table: if rounds.is_empty() { String::new() } else { table(&rounds) }, doubts })
+    let Rounds { all, doubts, .. } = read(files)?;
+    Ok(Merged { table: if all.is_empty() { String::new() } else { table(&all) }, doubts })
 }
 
-/// The rounds of all ledgers, and what was left out. An invalid line is reported and skipped.
-pub(super) fn read(files: &[PathBuf]) -> io::Result<(Vec<Entry>, Vec<String>)> {
-    let (mut rounds, mut doubts, mut places) = (Vec::<Entry>::new(), Vec::new(), BTreeMap::new());
+/// What was read from ledgers.
+#[derive(Debug, Default)]
+pub(super) struct Rounds {
+    pub(super) all: Vec<Entry>,
+    /// What was left out, and why.
+    pub(super) doubts: Vec<String>,
+    /// Something could not be read, and may have been a failure.
+    pub(super) is_incomplete: bool,
+}
+
+/// The rounds of all ledgers. What is not a valid round is reported and skipped.
+pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
+    let (mut rounds, mut places) = (Rounds::default(), BTreeMap::new());
     for path in files {
         let mut skipped: BTreeMap<&str, usize> = BTreeMap::new();
         let failed = |e: io::Error| io::Error::new(e.kind(), format!("cannot read {}: {e}", path.display()));
         let mut reader = BufReader::new(open_regular(path).map_err(failed)?);
         while let Some((bytes, whole)) = line(&mut reader).map_err(failed)? {
-            let format = serde_json::from_slice::<Head>(&bytes).map(|head| head.format);
-            let why = match serde_json::from_slice::<Entry>(&bytes) {
-                _ if format.is_ok_and(|format| format > FORMAT) => "newer format; use the joinder version that wrote them",
-                Ok(round) => {
-                    let place = *places.entry((round.run.clone(), round.row(), round.round)).or_insert(rounds.len());
-                    let Some(counted) = rounds.get_mut(place) else {
-                        rounds.push(round);
-                        continue;
-                    };
-                    counted.keep_worse(round)
-                }
-                Err(_) if whole => "not a valid round",
-                Err(_) => "the last line is incomplete",
-            };
-            *skipped.entry(why).or_default() += 1;
+            for part in parts(&bytes) {
+                let why = match parse(part, whole) {
+                    Ok(round) => {
+                        let place = *places.entry((round.run.clone(), round.row(), round.round)).or_insert(rounds.all.len());
+                        let Some(counted) = rounds.all.get_mut(place) else {
+                            rounds.all.push(round);
+                            continue;
+                        };
+                        counted.add_copy(round)
+                    }
+                    Err(why) => {
+                        rounds.is_incomplete = true;
+                        why
+                    }
+                };
+                *skipped.entry(why).or_default() += 1;
+            }
         }
         for (why, n) in skipped {
-            doubts.push(format!("{}: {n} {} skipped: {why}", path.display(), if n == 1 { "line" } else { "lines" }));
+            rounds.doubts.push(format!("{}: {n} {} skipped: {why}", path.display(), if n == 1 { "line" } else { "lines" }));
         }
     }
-    Ok((rounds, doubts))
+    Ok(rounds)
+}
+
+/// Splits a line around each round in it: `cat` appends a ledger to the incomplete last line of another, and a crash can leave zeros.
+fn parts(line: &[u8]) -> Vec<&[u8]> {
+    const START: &[u8] = br#"{"format":"#;
+    let mut rest = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line).trim_ascii();
+    let mut parts = Vec::new();
+    while !rest.is_empty() {
+        let mut objects = serde_json::Deserializer::from_slice(rest).into_iter::<Head>();
+        let length = match objects.next() {
+            Some(Ok(_)) => objects.byte_offset(),
+            _ => (1..rest.len()).find(|at| rest[*at..].starts_with(START)).unwrap_or(rest.len()),
+        };
+        parts.push(&rest[..length]);
+        rest = rest[length..].trim_ascii_start();
+    }
+    parts
+}
+
+/// A round, or why it is skipped. `whole`: its line has an end.
+fn parse(bytes: &[u8], whole: bool) -> Result<Entry, &'static str> {
+    if serde_json::from_slice::<Head>(bytes).is_ok_and(|head| head.format > FORMAT) {
+        return Err("newer format; use the joinder version that wrote them");
+    }
+    let invalid = if whole { "not a valid round" } else { "the last line is incomplete" };
+    let mut round: Entry = serde_json::from_slice(bytes).map_err(|_| invalid)?;
+    if round.outcome == Outcome::Failed && round.reasons.is_empty() {
+        round.reasons.push(Reason { check: "unknown".into(), saw: "the ledger has no reason".into() });
+    }
+    Ok(round)
 }
 
 #[derive(Deserialize)]
@@ -354,6 +398,30 @@ mod tests {
         let Merged { table, doubts } = with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
         assert!(table.contains("| 1 | 1 | ≤ 100.0 % |"), "{table}");
         assert!(matches!(&doubts[..], [doubt] if doubt.contains("another result")), "{doubts:?}");
+    }
+
+    #[test]
+    fn a_known_bug_is_listed_although_its_round_is_inconclusive() {
+        let known = r#""outcome":"inconclusive","reasons":[],"known":[{"check":"join","saw":"3 writes are gone"}]"#;
+        let table = with_changed_copy(r#""outcome":"passed","reasons":[],"known":[]"#, known).table;
+        assert!(table.contains("1 × join: 3 writes are gone"), "{table}");
+    }
+
+    #[test]
+    fn a_round_counts_whatever_is_next_to_it_in_its_line() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = ledger(dir.path());
+        let whole = std::fs::read_to_string(&path).expect("text");
+        for (damaged, is_incomplete) in [
+            (format!("\u{feff}{whole}"), false),
+            (whole.replace('\n', ""), false),
+            (format!("{}{whole}", &whole[..50]), true),
+            (whole.replace('\n', "\0\0\0"), true),
+        ] {
+            std::fs::write(&path, &damaged).expect("written");
+            let rounds = read(std::slice::from_ref(&path)).expect("read");
+            assert_eq!((rounds.all.len(), rounds.is_incomplete), (10, is_incomplete), "{damaged}");
+        }
     }
 
     #[test]

@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::github::markdown;
-use super::ledger::{self, Entry, Reason};
+use super::ledger::{self, Entry, Reason, Rounds};
 use super::rounds::{Outcome, quantile};
-use super::tone::shorten;
+use super::tone::{one_line, shorten};
 use crate::expect::KNOWN_BAD;
 use crate::sys::shell;
 
@@ -59,7 +59,8 @@ impl Test {
 
     /// The command that repeats a round.
     fn command(&self, round: &Entry) -> String {
-        format!("`joinder {}`", shell::line(&self.arguments(&round.kubernetes, &round.image)))
+        let arguments = shell::line(&self.arguments(&round.kubernetes, &round.image));
+        format!("`joinder {}`", one_line(&arguments).replace('`', "'"))
     }
 }
 
@@ -79,7 +80,7 @@ pub enum Finding {
     Worse,
     /// No test does worse with the new version.
     Nothing,
-    /// No test has finished, or a failure has not been compared yet.
+    /// No test has finished, a failure has not been compared yet, or a ledger is damaged.
     Unknown,
 }
 
@@ -102,9 +103,7 @@ pub struct Comparison {
     old: String,
     /// The most valuable first.
     tests: Vec<Test>,
-    rounds: Vec<Entry>,
-    /// What could not be read of the ledgers.
-    skipped: Vec<String>,
+    rounds: Rounds,
 }
 
 /// The rounds of one test with one version.
@@ -121,9 +120,14 @@ impl Seen<'_> {
         self.passed + self.failed.len()
     }
 
-    /// A round that failed in another way than all of `old`.
-    fn new_failure(&self, old: &Self) -> Option<&Entry> {
-        self.failed.iter().copied().find(|new| !old.failed.iter().any(|old| fail_alike(new, old)))
+    /// Each failure, with its round.
+    fn failures(&self) -> impl Iterator<Item = (&Entry, &Reason)> {
+        self.failed.iter().flat_map(|round| failures(round).map(move |reason| (*round, reason)))
+    }
+
+    /// A failure that `old` does not have.
+    fn new_failure(&self, old: &Self) -> Option<(&Entry, &Reason)> {
+        self.failures().find(|(_, new)| !old.failures().any(|(_, old)| are_alike(new, old)))
     }
 
     /// Does it fail in another way than `old`, or at least three times as often?
@@ -144,23 +148,22 @@ impl Seen<'_> {
     }
 }
 
-/// Why a round counts as failed; `None` if it does not. That a known failure did not happen is no failure here.
-fn failure(round: &Entry) -> Option<&Reason> {
-    let real = round.reasons.iter().find(|reason| !reason.check.contains(KNOWN_BAD));
-    round.known.first().or(real.filter(|_| round.outcome == Outcome::Failed))
+/// All reasons why a round counts as failed. That a known failure did not happen is no failure here.
+fn failures(round: &Entry) -> impl Iterator<Item = &Reason> {
+    let real = round.reasons.iter().filter(|reason| round.outcome == Outcome::Failed && !reason.check.contains(KNOWN_BAD));
+    round.known.iter().chain(real)
 }
 
 /// Did the same check fail? A known failure only names its task.
-fn fail_alike(one: &Entry, other: &Entry) -> bool {
-    let parts = if one.known.is_empty() && other.known.is_empty() { 2 } else { 1 };
-    let [one, other] = [one, other].map(|round| failure(round).map(|reason| reason.check.split(" / ").take(parts).collect::<Vec<_>>()));
-    one == other
+fn are_alike(one: &Reason, other: &Reason) -> bool {
+    let parts = if one.check.contains(KNOWN_BAD) || other.check.contains(KNOWN_BAD) { 1 } else { 2 };
+    one.check.split(" / ").take(parts).eq(other.check.split(" / ").take(parts))
 }
 
 impl Comparison {
     /// A comparison without rounds.
     pub fn new(new: String, old: String, tests: Vec<Test>) -> Self {
-        Self { new, old, tests, rounds: Vec::new(), skipped: Vec::new() }
+        Self { new, old, tests, rounds: Rounds::default() }
     }
 
     /// Reads the rounds again. Returns what was left out, and why.
@@ -168,10 +171,10 @@ impl Comparison {
     /// # Errors
     /// If a file cannot be read.
     pub fn read(&mut self, ledgers: &[PathBuf]) -> io::Result<Vec<String>> {
-        (self.rounds, self.skipped) = ledger::read(ledgers)?;
+        self.rounds = ledger::read(ledgers)?;
         // a round with a custom program says nothing about a release
-        self.rounds.retain(|round| round.custom.is_empty() && [&self.new, &self.old].contains(&&round.kubernetes));
-        Ok(self.skipped.clone())
+        self.rounds.all.retain(|round| round.custom.is_empty() && [&self.new, &self.old].contains(&&round.kubernetes));
+        Ok(self.rounds.doubts.clone())
     }
 
     /// The version of this side.
@@ -189,16 +192,15 @@ impl Comparison {
         let version = if test.is_upgrade { &self.old } else { self.version(side) };
         let is_there = !test.is_upgrade || side == Side::New;
         let fits = move |round: &&Entry| round.workflow == test.workflow && round.case == test.case && round.kubernetes == version;
-        self.rounds.iter().filter(move |_| is_there).filter(fits)
+        self.rounds.all.iter().filter(move |_| is_there).filter(fits)
     }
 
     fn seen(&self, test: &Test, side: Side) -> Seen<'_> {
         let mut seen = Seen::default();
         for round in self.rounds(test, side) {
             match round.outcome {
+                _ if failures(round).next().is_some() => seen.failed.push(round),
                 Outcome::Inconclusive => seen.inconclusive += 1,
-                Outcome::Failed if round.reasons.is_empty() => seen.failed.push(round),
-                _ if failure(round).is_some() => seen.failed.push(round),
                 _ => seen.passed += 1,
             }
         }
@@ -224,7 +226,7 @@ impl Comparison {
         };
         for (at, test) in self.tests[..count].iter().enumerate() {
             let new = self.seen(test, Side::New);
-            let unknown = new.failed.iter().any(|round| round.known.is_empty());
+            let unknown = new.failures().any(|(round, reason)| !round.known.contains(reason));
             let wanted = if unknown { ROUNDS } else { 1 };
             if lacks(at, Side::New, wanted) {
                 return Some((at, Side::New));
@@ -251,6 +253,7 @@ impl Comparison {
         let (finding, verdict) = match count(Group::Worse) {
             0 if count(Group::Open) == self.tests.len() => (Finding::Unknown, "No test has finished.".to_owned()),
             0 if not_compared => (Finding::Unknown, format!("A test fails with {new} and has no result with {old} yet.")),
+            0 if self.rounds.is_incomplete => (Finding::Unknown, "A part of a ledger cannot be read, and may hide a problem.".to_owned()),
             0 => (Finding::Nothing, "No new problem was found.".to_owned()),
             1 => (Finding::Worse, format!("1 test does worse with {new} than with {old}.")),
             n => (Finding::Worse, format!("{n} tests do worse with {new} than with {old}.")),
@@ -265,7 +268,7 @@ impl Comparison {
             self.times().unwrap_or_else(|| (format!("not compared, which takes {ENOUGH} rounds with each version"), String::new()));
         let _ = writeln!(text, "- Times: {summary}");
         text += &self.method();
-        for skipped in &self.skipped {
+        for skipped in &self.rounds.doubts {
             let _ = writeln!(text, "\nWarning: {}", markdown(skipped));
         }
         for (group, tests) in &groups {
@@ -291,7 +294,7 @@ impl Comparison {
 
     /// What a reader must know to weigh the results.
     fn method(&self) -> String {
-        let etcd: BTreeSet<String> = self.rounds.iter().map(|round| format!(" {}", markdown(&round.etcd))).collect();
+        let etcd: BTreeSet<String> = self.rounds.all.iter().map(|round| format!(" {}", markdown(&round.etcd))).collect();
         let etcd = Vec::from_iter(etcd).join(" or");
         format!(
             "\nEach test creates a real cluster with kubeadm and etcd{etcd}, which may not be kubeadm's default. Most tests then cause a \
@@ -316,8 +319,7 @@ impl Comparison {
         let [new, old] = [Side::New, Side::Old].map(|side| self.seen(test, side));
         let old_words = if test.is_upgrade { String::new() } else { format!("; {}: {}", self.old, old.words()) };
         let mut text = format!("- **{}**\n  - {}: {}{old_words}\n", test.title(), self.new, new.words());
-        let shown = new.new_failure(&old).or(new.failed.first().or(old.failed.first()).copied());
-        if let Some((round, why)) = shown.and_then(|round| Some((round, failure(round)?))) {
+        if let Some((round, why)) = new.new_failure(&old).or_else(|| new.failures().chain(old.failures()).next()) {
             if let Some((_, issue)) = why.check.split_once(KNOWN_BAD) {
                 let _ = writeln!(text, "  - See <https://github.com/{}>", markdown(&issue.replace('#', "/issues/")));
             }
@@ -397,11 +399,14 @@ mod tests {
         Fails,
         FailsWithoutReason,
         LosesWrites,
+        FailsAndLosesWrites,
+        KnownBugAndLaterFailure,
+        KnownBugButTooBusy,
         TooBusy,
     }
     use Showed::*;
 
-    fn comparison(rounds: &[(&str, &str, Showed)]) -> Comparison {
+    fn comparison_of(ledger: &str) -> Comparison {
         let test = |(workflow, summary): (&str, &str)| Test {
             workflow: workflow.into(),
             case: if workflow == "lifecycle/upgrade" { "to=v1.37.3".into() } else { String::new() },
@@ -412,11 +417,22 @@ mod tests {
         };
         let tests = [("join/parallel", "Two join"), ("bugs/one", "A bug"), ("bugs/two", "Another"), ("lifecycle/upgrade", "An upgrade")];
         let mut all = Comparison::new("v1.37.3".into(), "v1.36.3".into(), tests.map(test).into());
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, ledger).expect("written");
+        all.read(&[file.path().to_owned()]).expect("read");
+        all
+    }
+
+    fn ledger(rounds: &[(&str, &str, Showed)]) -> String {
         let round = |(at, (workflow, version, showed)): (usize, &(&str, &str, Showed))| {
             let why = |check: &str, saw: &str| json!([{"check": check, "saw": saw}]);
+            let bug = why("join / known bad: kubernetes#1", "task \"join\" failed: <tocommit>");
             let (outcome, reasons, known) = match showed {
                 Passes(_) => ("passed", json!([]), json!([])),
-                KnownBug => ("passed", json!([]), why("join / known bad: kubernetes#1", "task \"join\" failed: <tocommit>")),
+                KnownBug => ("passed", json!([]), bug),
+                KnownBugAndLaterFailure => ("failed", why("later / lostWrites", "3 lost"), bug),
+                KnownBugButTooBusy => ("inconclusive", why("join / promotion", "busy"), bug),
+                FailsAndLosesWrites => ("failed", json!([why("join", "no space")[0], why("join / lostWrites", "3 lost")[0]]), json!([])),
                 Fails => ("failed", why("join", "etcd|mvcc: no space"), json!([])),
                 FailsWithoutReason => ("failed", json!([]), json!([])),
                 LosesWrites => ("failed", why("join / lostWrites", "3 lost"), json!([])),
@@ -429,10 +445,13 @@ mod tests {
                 "kubernetes": version, "etcd": "3.6.16", "image": format!("joinder/node:{version}"), "custom": [], "round": 1, "seed": 1,
                 "outcome": outcome, "reasons": reasons, "known": known, "ms": {"case": 60_000, "init": 9_000 + at, "joins": joins},
             });
-            serde_json::from_value(line).expect("a round")
+            format!("{line}\n")
         };
-        all.rounds = rounds.iter().enumerate().map(round).collect();
-        all
+        rounds.iter().enumerate().map(round).collect()
+    }
+
+    fn comparison(rounds: &[(&str, &str, Showed)]) -> Comparison {
+        comparison_of(&ledger(rounds))
     }
 
     const NEW: &str = "v1.37.3";
@@ -487,6 +506,9 @@ mod tests {
             (vec![Fails, LosesWrites], vec![Fails], Finding::Worse),
             (vec![Fails, Fails, Fails], vec![Fails, Passes(1), Passes(1)], Finding::Worse),
             (vec![FailsWithoutReason], vec![Passes(1)], Finding::Worse),
+            (vec![FailsAndLosesWrites], vec![Fails], Finding::Worse),
+            (vec![KnownBugAndLaterFailure], vec![KnownBug], Finding::Worse),
+            (vec![KnownBugButTooBusy], vec![Passes(1)], Finding::Worse),
             (vec![Fails], vec![], Finding::Unknown),
         ]
         .into_iter()
@@ -508,22 +530,33 @@ mod tests {
     }
 
     #[test]
-    fn the_page_names_lines_that_could_not_be_read() {
-        let ledger = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(&ledger, "{\"format\":99}\n").expect("written");
-        let mut all = comparison(&[]);
-        all.read(&[ledger.path().to_owned()]).expect("read");
-        assert!(all.page().0.contains("1 line skipped"), "{}", all.page().0);
+    fn a_line_that_cannot_be_read_makes_the_result_inconclusive_but_a_double_does_not() {
+        let good = ledger(&[("join/parallel", NEW, Passes(1))]);
+        for (more, wanted) in [("{\"format\":99}\n", Finding::Unknown), (&good[..50], Finding::Unknown), (&good, Finding::Nothing)] {
+            let (page, finding) = comparison_of(&format!("{good}{more}")).page();
+            assert!(page.contains("1 line skipped") && finding == wanted, "{page}");
+        }
+    }
+
+    #[test]
+    fn copies_of_a_round_that_differ_give_the_same_result_in_any_order() {
+        let old = ledger(&[("bugs/one", OLD, Fails)]);
+        let [same, other] = [Fails, LosesWrites].map(|showed| ledger(&[("bugs/one", NEW, showed)]));
+        for all in [format!("{old}{same}{other}"), format!("{old}{other}{same}")] {
+            assert_eq!(comparison_of(&all).page().1, Finding::Worse);
+        }
     }
 
     #[test]
     fn a_round_with_a_custom_program_does_not_count_for_the_release() {
-        let mut all = comparison(&[("join/parallel", NEW, Passes(1))]);
-        all.rounds[0].custom.push("kubeadm".into());
-        let ledger = tempfile::NamedTempFile::new().expect("a file");
-        serde_json::to_writer(&ledger, &all.rounds[0]).expect("written");
-        assert_eq!(all.read(&[ledger.path().to_owned()]).expect("read"), [""; 0]);
-        assert_eq!(all.page().1, Finding::Unknown);
+        let custom = ledger(&[("join/parallel", NEW, Passes(1))]).replace(r#""custom":[]"#, r#""custom":["kubeadm"]"#);
+        assert!(comparison_of(&custom).page().0.contains("No test has finished."));
+    }
+
+    #[test]
+    fn the_name_of_an_image_cannot_end_its_command() {
+        let page = comparison_of(&ledger(&[("join/parallel", NEW, Passes(1))]).replace("joinder/node", r"`\n# x")).page().0;
+        assert!(page.contains(r"--image ''\n# x:v1.37.3'`"), "{page}");
     }
 
     #[test]

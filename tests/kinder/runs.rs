@@ -263,4 +263,5 @@ fn rounds_are_recorded_also_by_runs_at_the_same_time() {
     assert!(ran.out.contains("| – | – | 100 | 0 | ≤ 3.0 % |") && ran.err.is_empty(), "{}{}", ran.out, ran.err);
     rig.joinder(&["run", "w.yaml", "--ledger", "own.jsonl"]).ends(0);
     assert_eq!(rig.read("own.jsonl").lines().count(), 1);
+    assert!(rig.joinder(&["report", "--rounds", "w.yaml"]).ends(4).err.contains("contain no rounds"));
 }
