@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::github::markdown;
 use super::ledger::{self, Entry, Reason, Rounds};
 use super::rounds::{Outcome, quantile};
-use super::tone::{one_line, shorten};
+use super::tone::one_line;
 use crate::expect::KNOWN_BAD;
 use crate::sys::shell;
 
@@ -21,8 +21,6 @@ const TIMED: usize = 20;
 const ENOUGH: usize = 5;
 /// This many tests are compared completely before the others start, because the budget may not be enough for all.
 const FIRST_PART: usize = 12;
-/// Maximum length of an error on the page.
-const ERROR: usize = 200;
 
 /// A case of a workflow that runs with both versions.
 #[derive(Clone, Debug)]
@@ -324,8 +322,7 @@ impl Comparison {
                 let _ = writeln!(text, "  - See <https://github.com/{}>", markdown(&issue.replace('#', "/issues/")));
             }
             let version = if new.failed.is_empty() { &self.old } else { &self.new };
-            let _ =
-                writeln!(text, "  - Error with {version}: {}\n  - Repeat it: {}", markdown(&shorten(&why.saw, ERROR)), test.command(round));
+            let _ = writeln!(text, "  - Error with {version}: {}\n  - Repeat it: {}", markdown(&why.saw), test.command(round));
         }
         text
     }
