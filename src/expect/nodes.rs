@@ -73,7 +73,8 @@ impl Expectation for NodesReady {
         let (verdict, saw) = match nodes {
             Err(why) => (Verdict::Inconclusive, format!("no list of nodes: {why}")),
             Ok(list) if self.ready.holds(list.ready.len()) => (Verdict::Pass, format!("{} Ready after {}", list.ready.len(), human(after))),
-            Ok(list) => (Verdict::Fail, format!("{} Ready, not Ready: [{}]", list.ready.len(), list.waiting.join(" "))),
+            Ok(list) if list.waiting.is_empty() => (Verdict::Fail, format!("{} Ready, and no other node is registered", list.ready.len())),
+            Ok(list) => (Verdict::Fail, format!("{} Ready; not Ready: {}", list.ready.len(), list.waiting.join(", "))),
         };
         vec![Judgement { name: "nodes".into(), verdict, wanted: self.describe(), saw, evidence: Vec::new() }]
     }
@@ -99,7 +100,8 @@ mod tests {
         assert_eq!(judge(&["a"], &["b"]).verdict, Verdict::Pass);
         assert_eq!(judge(&["a", "b"], &[]).verdict, Verdict::Fail, "one too many");
         let none = judge(&[], &["a"]);
-        assert_eq!((none.verdict, none.saw.as_str()), (Verdict::Fail, "0 Ready, not Ready: [a]"));
+        assert_eq!((none.verdict, none.saw.as_str()), (Verdict::Fail, "0 Ready; not Ready: a"));
+        assert_eq!(judge(&[], &[]).saw, "0 Ready, and no other node is registered");
         assert_eq!(judge_list(Err("connection refused".to_owned())).verdict, Verdict::Inconclusive);
     }
 }

@@ -108,7 +108,8 @@ fn one(wanted: &Promotion, record: &ClusterState, life: &Life, to: Stamp, noise:
         return judgement(Verdict::Fail, "it never started".into(), Vec::new());
     };
     let Some(end) = life.sight(Moment::Promoted) else {
-        let saw = format!("still a learner {} after it", human(to.since(start.at)));
+        let event = if wanted.from == PromotionStart::Started { "started" } else { "was added" };
+        let saw = format!("still a learner {} after it {event}", human(to.since(start.at)));
         return judgement(Verdict::Fail, saw, vec![start.seq]);
     };
     let took = end.at.since(start.at);
@@ -160,11 +161,11 @@ mod tests {
         assert_eq!(verdict(&record(Some(4_000), 100), 0, 5), (Verdict::Pass, "3.0s (2.9s to 3.1s)".into()));
         assert_eq!(verdict(&record(Some(9_000), 100), 0, 5).0, Verdict::Fail);
         assert_eq!(verdict(&record(Some(4_000), 100), 4, 5).0, Verdict::Fail, "too fast");
-        assert_eq!(verdict(&record(None, 100), 0, 5).0, Verdict::Fail, "never promoted");
+        assert_eq!(verdict(&record(None, 100), 0, 5), (Verdict::Fail, "still a learner 59.0s after it was added".into()));
     }
 
     #[test]
-    fn looks_that_fell_out_make_it_undecided_only_where_they_could_change_it() {
+    fn missed_samples_make_it_inconclusive_only_where_they_could_change_it() {
         // samples were 2 s apart, so it took 1 to 5 s
         let noisy = |gap| {
             let mut noisy = record(Some(4_000), gap);
@@ -194,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn is_undecided_where_the_distance_of_the_looks_could_change_it() {
+    fn is_inconclusive_where_the_sampling_interval_could_change_it() {
         assert_eq!(verdict(&record(Some(5_900), 200), 0, 5).0, Verdict::Inconclusive);
         assert_eq!(verdict(&record(Some(6_100), 200), 0, 5).0, Verdict::Inconclusive);
         assert_eq!(verdict(&record(Some(4_000), 200), 0, 5).0, Verdict::Pass, "far from the bound");
