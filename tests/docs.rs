@@ -227,6 +227,16 @@ fn the_published_table_has_every_round_of_the_ledgers() {
     assert_eq!(merged.doubts, [""; 0]);
     let (page, table) = ("docs/results/rounds/README.md", merged.table);
     assert!(!table.is_empty() && read(page).contains(&table), "put this table into {page}, and update docs/parallel-joins.md:\n{table}");
+
+    // the same rows, without etcd and the times
+    let summary = read("docs/parallel-joins.md");
+    for row in table.lines().filter(|line| line.starts_with("| join/")) {
+        let cells: Vec<&str> = row.split(" | ").collect();
+        let [case, version, _, conclusive, failed, bound, _, _, inconclusive] = cells[..] else { panic!("not a row of the table: {row}") };
+        let nodes = if case.ends_with("five-parallel") { "four" } else { "two" };
+        let row = format!("| {nodes} | {} | {conclusive} | {failed} | {bound} | {inconclusive}", version.trim_start_matches('v'));
+        assert!(summary.contains(&row), "docs/parallel-joins.md lacks this row:\n{row}");
+    }
 }
 
 /// The fragments by which GitHub and mdBook link to headings.
