@@ -391,7 +391,7 @@ pub enum Moment {
     CaughtUp,
     /// Its entry is no longer a learner.
     Promoted,
-    /// All other voters have been connected to it for 5 s, which etcd requires before the next member can be added.
+    /// All other voters have been connected to it for 5 s. The next member waits for that, unless a quorum is enough (etcd#21667).
     GatePassed,
     /// It is no longer in the list of any member that answers.
     Removed,

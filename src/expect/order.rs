@@ -84,7 +84,7 @@ as_text!(
 /// - `announced`, `started`, `promoted`, `removed`: its member is in a member list, has a name, is a voter, is no longer in the list.
 /// - `peer-active`: every other voter is connected to its member.
 /// - `caught-up`: its member is a learner with 90 % of the leader's log, so that etcd would promote it.
-/// - `gate-passed`: every voter's connection to its member is 5 s old, so that etcd accepts the next member.
+/// - `gate-passed`: every voter's connection to its member is 5 s old. With four or more voters, etcd may accept the next member earlier.
 /// - `kubelet-certificate`: its kubelet has received its client certificate.
 /// - `registered`, `ready`: its Node object exists, is Ready.
 ///

@@ -65,7 +65,7 @@ pub(super) fn words(entry: &Entry, verbose: bool) -> Option<(Tone, String)> {
                 Moment::Promoted => "promoted to voter",
                 Moment::CaughtUp => "has caught up",
                 Moment::PeerActive => "is connected to each voter",
-                Moment::GatePassed => "no longer blocks the next join",
+                Moment::GatePassed => "has been connected to each voter for 5 s",
                 Moment::Removed => "removed",
             };
             (Tone::Plain, format!("  etcd: member {id}{name} {what}"))

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# Four control planes join at the same instant and queue for one learner slot: the last one waits for three promotions, each
-# with the 5 s behind it.
+# Four control planes join at the same instant and queue for one learner slot: the last one waits for three promotions.
+# etcd also waits until a new voter has been connected for 5 s; since 3.5.30 and 3.6.11 only for the second and third voter.
 version: 2
 summary: Four control planes join at once and queue for one learner slot
 cluster:
