@@ -230,7 +230,7 @@ fn the_published_table_has_every_round_of_the_ledgers() {
 
     // the same rows, without etcd and the times
     let summary = read("docs/parallel-joins.md");
-    for row in table.lines().filter(|line| line.starts_with("| join/")) {
+    for row in table.lines().skip(2).take_while(|line| !line.is_empty()) {
         let cells: Vec<&str> = row.split(" | ").collect();
         let [case, version, _, conclusive, failed, bound, _, _, inconclusive] = cells[..] else { panic!("not a row of the table: {row}") };
         let nodes = if case.ends_with("five-parallel") { "four" } else { "two" };
