@@ -2,10 +2,9 @@
 # by-design: kubernetes/enhancements#3615, k3s-io/k3s#7000
 # good: kubernetes v1.34.4, v1.36.3
 #
-# etcd has one slot for learners. Of P nodes that join at once the last one gets it in time if (P - 1) x the time that each holds
-# it, and etcd's 5 s of connection behind each promotion, are less than kubeadm's `etcdAPICall`. Each of the three holds it for some
-# 14 s here, since its kubelet is late by 12 s: with 30 s one of them comes too late ("too many learner members in cluster", and
-# leaves nothing), with 90 s all join. Raising the limit is the way round.
+# etcd accepts one learner at a time, so the last node waits for all the others, and for 5 s after the second and the third voter.
+# kubeadm gives up after `etcdAPICall`. Here each kubelet is 12 s late, so each node is a learner for about 14 s. With a limit of
+# 30 s one node fails with "too many learner members in cluster" and leaves no member. With 90 s all join.
 version: 2
 summary: Three nodes join at once, each holds the learner slot for longer, and the last one gives up
 vars: {kubernetes: v1.36.3}

@@ -1,8 +1,8 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 version: 2
 summary: How long one joiner holds the learner slot, by the size of the store
-# From its add to its promotion, with its start in between at once. kubeadm waits 2 min for etcd (etcdAPICall): of P that join at once, the
-# last one gets the slot in time if (P - 1) x slot < 120 s, and etcd's 5 s behind each promotion are part of what it waits for.
+# Measures the time from adding a learner to its promotion. The last of the nodes that join in parallel waits that long for each of
+# the others, and 5 s more after the second and the third voter. kubeadm gives up after 2 min (etcdAPICall).
 vars: {etcd: 3.6.16}
 matrix:
   preload: [10MiB, 100MiB, 500MiB]
