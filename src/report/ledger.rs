@@ -2,7 +2,7 @@
 //!
 //! A ledger may come from other versions of joinder and may be merged by hand, so its lines are not trusted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufReader, Write};
@@ -239,11 +239,14 @@ pub(super) struct Rounds {
 pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
     let (mut rounds, mut places) = (Rounds::default(), BTreeMap::new());
     for path in files {
-        let mut skipped: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut skipped: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
+        let (mut number, mut is_empty) = (0, true);
         let failed = |e: io::Error| io::Error::new(e.kind(), format!("cannot read {}: {e}", path.display()));
         let mut reader = BufReader::new(open_regular(path).map_err(failed)?);
         while let Some((bytes, whole)) = line(&mut reader).map_err(failed)? {
+            number += 1;
             for part in parts(&bytes) {
+                is_empty = false;
                 let why = match parse(part, whole) {
                     Ok(round) => {
                         let place = *places.entry((round.run.clone(), round.row(), round.round)).or_insert(rounds.all.len());
@@ -258,11 +261,17 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
                         why
                     }
                 };
-                *skipped.entry(why).or_default() += 1;
+                skipped.entry(why).or_default().insert(number);
             }
         }
-        for (why, n) in skipped {
-            rounds.doubts.push(format!("{}: {n} {} skipped: {why}", path.display(), if n == 1 { "line" } else { "lines" }));
+        if is_empty {
+            rounds.doubts.push(format!("{} is empty", path.display()));
+        }
+        for (why, lines) in skipped {
+            rounds.doubts.extend(lines.first().map(|first| match lines.len() {
+                1 => format!("{}: line {first} skipped: {why}", path.display()),
+                n => format!("{}: {n} lines skipped, of which the first is line {first}: {why}", path.display()),
+            }));
         }
     }
     Ok(rounds)
@@ -421,6 +430,21 @@ mod tests {
             std::fs::write(&path, &damaged).expect("written");
             let rounds = read(std::slice::from_ref(&path)).expect("read");
             assert_eq!((rounds.all.len(), rounds.is_incomplete), (10, is_incomplete), "{damaged}");
+        }
+    }
+
+    #[test]
+    fn a_warning_says_where_a_ledger_is_damaged() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = ledger(dir.path());
+        let whole = std::fs::read_to_string(&path).expect("text");
+        for (text, wanted) in [
+            ("\n".to_owned(), " is empty"),
+            (format!("{whole}{0}{0}\n", &whole[..50]), ": line 11 skipped: not a valid round"),
+            (format!("\nx\n{whole}x\n"), ": 2 lines skipped, of which the first is line 2: not a valid round"),
+        ] {
+            std::fs::write(&path, text).expect("written");
+            assert_eq!(read(std::slice::from_ref(&path)).expect("read").doubts, [format!("{}{wanted}", path.display())]);
         }
     }
 

@@ -531,7 +531,7 @@ mod tests {
         let good = ledger(&[("join/parallel", NEW, Passes(1))]);
         for (more, wanted) in [("{\"format\":99}\n", Finding::Unknown), (&good[..50], Finding::Unknown), (&good, Finding::Nothing)] {
             let (page, finding) = comparison_of(&format!("{good}{more}")).page();
-            assert!(page.contains("1 line skipped") && finding == wanted, "{page}");
+            assert!(page.contains("line 2 skipped") && finding == wanted, "{page}");
         }
     }
 

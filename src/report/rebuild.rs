@@ -169,6 +169,7 @@ pub fn events(dir: &Path, mut apply: impl FnMut(&Entry)) -> Result<Doubts, Rebui
                 }
                 apply(&told);
             }
+            Err(_) if bytes.trim_ascii().is_empty() => {}
             Err(_) if !whole => torn = true,
             // serde's text for an unknown variant
             Err(e) if e.to_string().starts_with("unknown variant") => unknown += 1,
@@ -179,15 +180,11 @@ pub fn events(dir: &Path, mut apply: impl FnMut(&Entry)) -> Result<Doubts, Rebui
     Ok(Doubts { last, unknown, damaged, torn, missing, astray })
 }
 
-/// The next line that is not blank, and whether it ends with a line feed. Of a line that is too long, only the start, which is not a valid
-/// event.
+/// The next line, and whether it ends with a line feed. Of a line that is too long, only the start, which is not a valid event.
 pub(super) fn line(reader: &mut impl BufRead) -> io::Result<Option<(Vec<u8>, bool)>> {
     let mut bytes = Vec::new();
-    while bytes.trim_ascii().is_empty() {
-        bytes.clear();
-        if reader.by_ref().take(LONGEST).read_until(b'\n', &mut bytes)? == 0 {
-            return Ok(None);
-        }
+    if reader.by_ref().take(LONGEST).read_until(b'\n', &mut bytes)? == 0 {
+        return Ok(None);
     }
     let mut whole = bytes.ends_with(b"\n");
     if !whole && bytes.len() as u64 == LONGEST {
@@ -281,6 +278,7 @@ mod tests {
         let all = lines(&Script::passing());
         let doubts = |all: Vec<String>| of(&(all.join("\n") + "\n")).1.expect("made").doubts;
         assert_eq!(doubts(all.clone()), [""; 0]);
+        assert_eq!(doubts(all.iter().map(|line| format!("{line}\n")).collect()), [""; 0], "blank lines");
         let lost = [&all[..4], &all[6..]].concat();
         assert_eq!(doubts(lost), ["2 events are missing; the report is incomplete"]);
         let doubled = [&all[..5], &all[4..]].concat();
