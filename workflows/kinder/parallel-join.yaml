@@ -1,3 +1,5 @@
+# Run it: kinder test workflow workflows/kinder/parallel-join.yaml ./artifacts
+# A Prow job for it: docs/kinder.md, "Parallel joins in kubeadm's CI"
 version: 1
 summary: |
   Two control planes run kubeadm join at the same time.
@@ -53,6 +55,15 @@ tasks:
     for join in "${joins[@]}"; do wait "$join" || failed=1; done
     exit "$failed"
   timeout: 10m
+- name: loadbalancer
+  description: |
+    Each call of kubeadm-join leaves the other call's node out of the load balancer
+  cmd: kinder
+  args:
+  - do
+  - loadbalancer
+  - --name={{ .vars.clusterName }}
+  - --loglevel=debug
 - name: cluster-info
   description: |
     Nodes, pods and members, for people
