@@ -32,7 +32,13 @@ struct Course {
 /// If the events cannot be used, or contain no failure.
 pub fn issue(dir: &Path) -> Result<(String, Vec<String>), RebuildError> {
     let (mut run, mut course, mut found) = (State::default(), Course::default(), None);
+    let mut highest = 0;
     let doubts = events(dir, |entry| {
+        // a repeated case would be counted twice
+        if entry.seq <= highest {
+            return;
+        }
+        highest = entry.seq;
         run.apply(entry);
         if let Event::CaseStarted { .. } = entry.event {
             course = Course::default();
@@ -43,11 +49,16 @@ pub fn issue(dir: &Path) -> Result<(String, Vec<String>), RebuildError> {
         }
     })?;
     let (path, doubts) = (dir.join("events.jsonl"), doubts.words(run.finished.is_some()));
-    match found {
+    match found.or_else(|| Some((unfinished_failure(&run)?.clone(), course))) {
         Some((case, course)) => Ok((written(&run, &case, &course), doubts)),
         None if doubts.is_empty() => Err(RebuildError::NothingFailed(path)),
         None => Err(RebuildError::Doubtful(path, doubts)),
     }
+}
+
+/// The case that had failed but not ended when the run was killed.
+fn unfinished_failure(run: &State) -> Option<&Case> {
+    run.case.as_ref().filter(|case| case.end() == CaseEnd::Failed)
 }
 
 impl Course {
@@ -67,14 +78,17 @@ impl Course {
                 return;
             }
             Event::KubeadmStarted { node, argv } => (node.clone(), format!("`{}`", plain(&argv.join(" ")).replace('`', "'"))),
-            Event::KubeadmFinished { node, error, took, .. } => {
-                let end = match error {
-                    Some(error) => {
-                        self.failed.get_or_insert_with(|| node.clone());
-                        format!("**kubeadm fails** after {}: {}", human(*took), markdown(error))
-                    }
-                    None => format!("kubeadm has finished after {}", human(*took)),
+            Event::KubeadmFinished { node, code, error, took, .. } => {
+                let took = human(*took);
+                let end = match (error, code) {
+                    (None, Some(0)) => format!("kubeadm has finished after {took}"),
+                    (None, Some(code)) => format!("**kubeadm fails** after {took} with exit code {code}"),
+                    (None, None) => format!("**kubeadm has not finished** after {took}: it is stopped, or its node is lost"),
+                    (Some(error), _) => format!("**kubeadm fails** after {took}: {}", markdown(error)),
                 };
+                if *code != Some(0) {
+                    self.failed.get_or_insert_with(|| node.clone());
+                }
                 (node.clone(), end)
             }
             Event::Member { id, name, moment, .. } => {
@@ -131,7 +145,8 @@ fn written(run: &State, case: &Case, course: &Course) -> String {
     if let Some(command) = case.repeat() {
         let _ = writeln!(text, "\n[joinder]({}) repeats it: `{}`", env!("CARGO_PKG_REPOSITORY"), plain(command).replace('`', "'"));
     }
-    let rounds = run.done.iter().filter(|round| round.base() == case.base() && matches!(round.end(), CaseEnd::Failed | CaseEnd::Passed));
+    let rounds = run.done.iter().chain(unfinished_failure(run));
+    let rounds = rounds.filter(|round| round.base() == case.base() && matches!(round.end(), CaseEnd::Failed | CaseEnd::Passed));
     let (all, failed) = (rounds.clone().count(), rounds.filter(|round| round.end() == CaseEnd::Failed).count());
     let _ = writeln!(text, "\n#### Anything else we need to know?\n\nIt failed in {failed} of {all} runs.");
     if let Some((node, lines)) = course.failed.as_ref().and_then(|node| course.lines.get_key_value(node)) {
@@ -179,7 +194,30 @@ mod tests {
         let events = Script::failing().entries;
         let why = issue_of(&events[events.len() / 2..]).expect_err("its start is missing").to_string();
         assert!(why.contains("is incomplete"), "{why}");
-        let (_, doubts) = issue_of(&[&events[..], &events[..]].concat()).expect("made");
-        assert!(doubts[0].contains("repeated or out of order"), "{doubts:?}");
+        let (text, doubts) = issue_of(&[&events[..], &events[..]].concat()).expect("made");
+        assert!(doubts[0].contains("repeated or out of order") && text.contains("in 1 of 1 runs"), "{doubts:?}\n{text}");
+    }
+
+    #[test]
+    fn a_run_that_was_killed_after_its_failure_becomes_an_issue() {
+        let events = Script::failing().entries;
+        let end =
+            events.iter().position(|entry| matches!(entry.event, Event::CaseFinished { .. } | Event::RunFinished { .. })).expect("an end");
+        let (text, doubts) = issue_of(&events[..end]).expect("made");
+        assert!(doubts[0].contains("it was killed") && text.contains("in 1 of 1 runs"), "{doubts:?}\n{text}");
+    }
+
+    #[test]
+    fn a_kubeadm_that_printed_no_error_has_not_always_succeeded() {
+        for (code, wanted) in [(None, "**kubeadm has not finished**"), (Some(2), "with exit code 2")] {
+            let mut events = Script::failing().entries;
+            for entry in &mut events {
+                if let Event::KubeadmFinished { code: old @ Some(1), error, .. } = &mut entry.event {
+                    (*old, *error) = (code, None);
+                }
+            }
+            let text = issue_of(&events).expect("made").0;
+            assert!(text.contains(wanted) && text.contains("The last lines of kubeadm"), "{text}");
+        }
     }
 }
