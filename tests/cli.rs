@@ -192,6 +192,7 @@ fn a_bad_command_line_is_exit_2() {
         &["create", "cluster", "--control-plane-nodes", "0"],
         &["create", "cluster", "--name", "A_b"],
         &["exec", "node"],
+        &["report", "--issue", "--rounds", "rounds.jsonl"],
         &["qualify", "v1.37.3"],
         &["qualify", "v1.37", "--against", "v1.36.3"],
         &["qualify", "v1.36.3", "--against", "1.36.3"],

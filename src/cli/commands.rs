@@ -101,7 +101,7 @@ pub(super) enum Command {
     },
     /// Recreate a run's report page, traces and JUnit files from its events
     #[command(
-        after_help = "Recreates all files from events.jsonl and prints the path of the report page. The verdicts do not change.\n\nExamples:\n  joinder report _artifacts/latest\n  joinder report --rounds docs/results/rounds/*.jsonl"
+        after_help = "Recreates all files from events.jsonl and prints the path of the report page. The verdicts do not change.\n\nExamples:\n  joinder report _artifacts/latest\n  joinder report --rounds _artifacts/rounds.jsonl"
     )]
     Report {
         /// Artifacts folder of a run, with events.jsonl in it
@@ -111,7 +111,7 @@ pub(super) enum Command {
         #[arg(long, requires = "dir")]
         issue: bool,
         /// Merge ledgers of `joinder run --repeat` and print a Markdown table of rounds, failures and join times
-        #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with = "dir")]
+        #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["dir", "issue"])]
         rounds: Vec<PathBuf>,
     },
     /// Remove containers and files that crashed joinder processes left behind

@@ -66,7 +66,7 @@ const GRACE: Duration = Duration::from_mins(3);
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Runs the most valuable tests first: joins, known bugs, the upgrade from the old version, faults, recovery. If you call it again, it continues where it stopped. docs/guides/qualify.md explains the page.\n\nExit codes: 0 no new problem, 100 a test does worse with VERSION, 102 no test has finished, a failure is not compared yet, or a ledger is damaged.\n\nExamples:\n  joinder qualify v1.37.3 --against v1.36.3\n  joinder qualify v1.37.3 --against v1.36.3 --partition 1/4 --budget 30m\n  joinder qualify v1.37.3 --against v1.36.3 --merge part-*/rounds.jsonl"
+    after_help = "Runs the most valuable tests first: joins, known bugs, the upgrade from the old version, faults, recovery. If you call it again, it continues where it stopped. docs/guides/qualify.md explains the page.\n\nExit codes: 0 no new problem in the tests that have run, 100 a new problem, 102 no test has finished, a failure is not compared yet, or a ledger is damaged.\n\nExamples:\n  joinder qualify v1.37.3 --against v1.36.3\n  joinder qualify v1.37.3 --against v1.36.3 --partition 1/4 --budget 30m\n  joinder qualify v1.37.3 --against v1.36.3 --merge part-*/rounds.jsonl"
 )]
 pub(super) struct QualifyArgs {
     /// The version of Kubernetes in question

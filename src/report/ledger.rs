@@ -70,7 +70,7 @@ pub(super) struct Times {
     ready: Option<u64>,
     /// By the name of the task.
     #[serde(default)]
-    tasks: BTreeMap<String, u64>,
+    pub(super) tasks: BTreeMap<String, u64>,
 }
 
 impl Entry {
@@ -265,6 +265,7 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
             }
         }
         if is_empty {
+            rounds.is_incomplete = true;
             rounds.doubts.push(format!("{} is empty", path.display()));
         }
         for (why, lines) in skipped {
@@ -345,8 +346,9 @@ fn table(rounds: &[Entry]) -> String {
             for alike in alike.values() {
                 let (count, (first, reasons)) = (alike.len(), alike[0]);
                 let reasons = reasons.iter().map(|reason| format!("{}: {}", reason.check, reason.saw)).collect::<Vec<_>>().join("; ");
-                let what = markdown(&format!("{name}, Kubernetes {kubernetes}, etcd {etcd}: {count} × {reasons}"));
-                let _ = writeln!(lines, "- {what} (first in run {} round {}, seed {})", markdown(&first.run), first.round, first.seed);
+                let rounds = if count == 1 { "1 round".to_owned() } else { format!("{count} rounds, for example") };
+                let what = markdown(&format!("{name}, Kubernetes {kubernetes}, etcd {etcd}, {rounds}: {reasons}"));
+                let _ = writeln!(lines, "- {what} (run {} round {}, seed {})", markdown(&first.run), first.round, first.seed);
             }
         }
         if !lines.is_empty() {
@@ -399,7 +401,7 @@ mod tests {
     #[test]
     fn a_known_bug_is_listed_although_its_round_passed() {
         let table = with_changed_copy(r#""known":[]"#, r#""known":[{"check":"join","saw":"3 writes are gone"}]"#).table;
-        assert!(table.contains("Known bugs") && table.contains("1 × join: 3 writes are gone"), "{table}");
+        assert!(table.contains("Known bugs") && table.contains("1 round: join: 3 writes are gone"), "{table}");
     }
 
     #[test]
@@ -413,7 +415,7 @@ mod tests {
     fn a_known_bug_is_listed_although_its_round_is_inconclusive() {
         let known = r#""outcome":"inconclusive","reasons":[],"known":[{"check":"join","saw":"3 writes are gone"}]"#;
         let table = with_changed_copy(r#""outcome":"passed","reasons":[],"known":[]"#, known).table;
-        assert!(table.contains("1 × join: 3 writes are gone"), "{table}");
+        assert!(table.contains("1 round: join: 3 writes are gone"), "{table}");
     }
 
     #[test]
@@ -444,7 +446,8 @@ mod tests {
             (format!("\nx\n{whole}x\n"), ": 2 lines skipped, of which the first is line 2: not a valid round"),
         ] {
             std::fs::write(&path, text).expect("written");
-            assert_eq!(read(std::slice::from_ref(&path)).expect("read").doubts, [format!("{}{wanted}", path.display())]);
+            let rounds = read(std::slice::from_ref(&path)).expect("read");
+            assert_eq!((rounds.doubts, rounds.is_incomplete), (vec![format!("{}{wanted}", path.display())], true));
         }
     }
 

@@ -4,6 +4,7 @@
 //! Each of `line`, `frame`, `summary`, `junit`, `github`, `gitlab`, `page` and `trace` turns the state into one format.
 
 mod board;
+mod differ;
 mod failed_case;
 mod files;
 mod frame;

@@ -6,21 +6,20 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::differ::{ENOUGH, ROUNDS, Seen, compared, difference, failures};
 use super::github::markdown;
-use super::ledger::{self, Entry, Reason, Rounds};
-use super::rounds::{Outcome, quantile};
+use super::ledger::{self, Entry, Rounds};
+use super::rounds::Outcome;
 use super::tone::one_line;
 use crate::expect::KNOWN_BAD;
 use crate::sys::shell;
 
-/// So often a test runs with each version if it fails in a way that is not known.
-const ROUNDS: usize = 3;
 /// So often the first test runs with each version at most, to compare times.
 const TIMED: usize = 20;
-/// With fewer rounds, times are not compared.
-const ENOUGH: usize = 5;
 /// This many tests are compared completely before the others start, because the budget may not be enough for all.
 const FIRST_PART: usize = 12;
+/// The task of `lifecycle/upgrade` in which the new version first runs.
+const UPGRADE_TASK: &str = "upgrade";
 
 /// A case of a workflow that runs with both versions.
 #[derive(Clone, Debug)]
@@ -104,60 +103,6 @@ pub struct Comparison {
     rounds: Rounds,
 }
 
-/// The rounds of one test with one version.
-#[derive(Default)]
-struct Seen<'a> {
-    passed: usize,
-    /// Rounds that failed, also in a known way.
-    failed: Vec<&'a Entry>,
-    inconclusive: usize,
-}
-
-impl Seen<'_> {
-    fn conclusive(&self) -> usize {
-        self.passed + self.failed.len()
-    }
-
-    /// Each failure, with its round.
-    fn failures(&self) -> impl Iterator<Item = (&Entry, &Reason)> {
-        self.failed.iter().flat_map(|round| failures(round).map(move |reason| (*round, reason)))
-    }
-
-    /// A failure that `old` does not have.
-    fn new_failure(&self, old: &Self) -> Option<(&Entry, &Reason)> {
-        self.failures().find(|(_, new)| !old.failures().any(|(_, old)| are_alike(new, old)))
-    }
-
-    /// Does it fail in another way than `old`, or at least three times as often?
-    fn is_worse_than(&self, old: &Self) -> bool {
-        let more_often = self.failed.len() >= ROUNDS && self.failed.len() * old.conclusive() >= 3 * old.failed.len() * self.conclusive();
-        more_often || self.new_failure(old).is_some()
-    }
-
-    /// `failed in 2 of 3 rounds`.
-    fn words(&self) -> String {
-        let all = match self.conclusive() {
-            0 if self.inconclusive > 0 => return "inconclusive".into(),
-            0 => return "not run".into(),
-            1 => String::new(),
-            all => format!(" in {} of {all} rounds", if self.failed.is_empty() { all } else { self.failed.len() }),
-        };
-        format!("{}{all}", if self.failed.is_empty() { "passed" } else { "failed" })
-    }
-}
-
-/// All reasons why a round counts as failed. That a known failure did not happen is no failure here.
-fn failures(round: &Entry) -> impl Iterator<Item = &Reason> {
-    let real = round.reasons.iter().filter(|reason| round.outcome == Outcome::Failed && !reason.check.contains(KNOWN_BAD));
-    round.known.iter().chain(real)
-}
-
-/// Did the same check fail? A known failure only names its task.
-fn are_alike(one: &Reason, other: &Reason) -> bool {
-    let parts = if one.check.contains(KNOWN_BAD) || other.check.contains(KNOWN_BAD) { 1 } else { 2 };
-    one.check.split(" / ").take(parts).eq(other.check.split(" / ").take(parts))
-}
-
 impl Comparison {
     /// A comparison without rounds.
     pub fn new(new: String, old: String, tests: Vec<Test>) -> Self {
@@ -172,7 +117,14 @@ impl Comparison {
         self.rounds = ledger::read(ledgers)?;
         // a round with a custom program says nothing about a release
         self.rounds.all.retain(|round| round.custom.is_empty() && [&self.new, &self.old].contains(&&round.kubernetes));
+        if self.etcd_versions().len() > 1 {
+            self.rounds.doubts.push("the rounds used several versions of etcd, which may be the cause of a difference".into());
+        }
         Ok(self.rounds.doubts.clone())
+    }
+
+    fn etcd_versions(&self) -> BTreeSet<&str> {
+        self.rounds.all.iter().map(|round| round.etcd.as_str()).collect()
     }
 
     /// The version of this side.
@@ -197,6 +149,7 @@ impl Comparison {
         let mut seen = Seen::default();
         for round in self.rounds(test, side) {
             match round.outcome {
+                Outcome::Failed if test.is_upgrade && !round.ms.tasks.contains_key(UPGRADE_TASK) => seen.inconclusive += 1,
                 _ if failures(round).next().is_some() => seen.failed.push(round),
                 Outcome::Inconclusive => seen.inconclusive += 1,
                 _ => seen.passed += 1,
@@ -253,8 +206,8 @@ impl Comparison {
             0 if not_compared => (Finding::Unknown, format!("A test fails with {new} and has no result with {old} yet.")),
             0 if self.rounds.is_incomplete => (Finding::Unknown, "A part of a ledger cannot be read, and may hide a problem.".to_owned()),
             0 => (Finding::Nothing, "No new problem was found.".to_owned()),
-            1 => (Finding::Worse, format!("1 test does worse with {new} than with {old}.")),
-            n => (Finding::Worse, format!("{n} tests do worse with {new} than with {old}.")),
+            1 => (Finding::Worse, format!("1 test found a new problem in {new}.")),
+            n => (Finding::Worse, format!("{n} tests found a new problem in {new}.")),
         };
         let open = match count(Group::Open) {
             0 => String::new(),
@@ -272,8 +225,8 @@ impl Comparison {
         for (group, tests) in &groups {
             let _ = write!(text, "\n## {}\n\n", self.heading(*group));
             text += &match group {
-                Group::Passed => self.table("These lines name what was tried. They are not findings.", tests),
-                Group::Open => self.table("These lines are not findings. Call `joinder qualify` again to continue.", tests),
+                Group::Passed => self.table("Each line names a situation that was tested, not a problem that occurred.", tests),
+                Group::Open => self.table("Each line names a situation to test. Call `joinder qualify` again to continue.", tests),
                 _ => tests.iter().map(|test| self.problem(test)).collect(),
             };
         }
@@ -292,38 +245,40 @@ impl Comparison {
 
     /// What a reader must know to weigh the results.
     fn method(&self) -> String {
-        let etcd: BTreeSet<String> = self.rounds.all.iter().map(|round| format!(" {}", markdown(&round.etcd))).collect();
-        let etcd = Vec::from_iter(etcd).join(" or");
+        let etcd = self.etcd_versions().iter().map(|version| format!(" {}", markdown(version))).collect::<Vec<_>>().join(" or");
         format!(
-            "\nEach test creates a real cluster with kubeadm and etcd{etcd}, which may not be kubeadm's default. Most tests then cause a \
-             fault on purpose. A result is that of one round, unless it gives a number. An upgrade counts for its target version.\n"
+            "\nEach test creates a real cluster with kubeadm and etcd{etcd} (kubeadm may choose another etcd by default). Most tests \
+             then cause a fault on purpose. A test ran once with each version, unless its result gives a number of rounds.\n"
         )
     }
 
     fn group(&self, test: &Test) -> Group {
         let [new, old] = [Side::New, Side::Old].map(|side| self.seen(test, side));
-        match (new.failed.is_empty(), old.failed.is_empty()) {
-            _ if new.conclusive() == 0 => Group::Open,
-            (true, true) => Group::Passed,
-            (true, false) => Group::Fixed,
-            _ if old.conclusive() == 0 && !test.is_upgrade => Group::Open,
-            _ if new.is_worse_than(&old) => Group::Worse,
-            _ => Group::Both,
+        match () {
+            () if new.conclusive() == 0 => Group::Open,
+            () if new.failed.is_empty() && old.rules_out(new.passed) => Group::Fixed,
+            () if new.failed.is_empty() => Group::Passed,
+            () if old.conclusive() == 0 && !test.is_upgrade => Group::Open,
+            () if new.is_worse_than(&old) => Group::Worse,
+            () => Group::Both,
         }
     }
 
-    /// A test that failed, with its error and its command.
+    /// A test that failed, with an error of each version and the command that repeats the first.
     fn problem(&self, test: &Test) -> String {
         let [new, old] = [Side::New, Side::Old].map(|side| self.seen(test, side));
         let old_words = if test.is_upgrade { String::new() } else { format!("; {}: {}", self.old, old.words()) };
         let mut text = format!("- **{}**\n  - {}: {}{old_words}\n", test.title(), self.new, new.words());
-        if let Some((round, why)) = new.new_failure(&old).or_else(|| new.failures().chain(old.failures()).next()) {
+        let errors = [(&self.new, new.new_failure(&old).or_else(|| new.failures().next())), (&self.old, old.failures().next())];
+        let errors: Vec<_> = errors.into_iter().filter_map(|(version, error)| Some((version, error?))).collect();
+        for (version, (_, why)) in &errors {
+            let _ = writeln!(text, "  - Error with {version}: {}", markdown(&why.saw));
             if let Some((_, issue)) = why.check.split_once(KNOWN_BAD) {
-                let _ = writeln!(text, "  - See <https://github.com/{}>", markdown(&issue.replace('#', "/issues/")));
+                let path = issue.replace('#', "/issues/").replace(|c: char| !c.is_ascii_alphanumeric() && !"/._-".contains(c), "");
+                let _ = writeln!(text, "    - This is a known bug. Its report, cause or fix: <https://github.com/{path}>");
             }
-            let version = if new.failed.is_empty() { &self.old } else { &self.new };
-            let _ = writeln!(text, "  - Error with {version}: {}\n  - Repeat it: {}", markdown(&why.saw), test.command(round));
         }
+        text.extend(errors.first().map(|(_, (round, _))| format!("  - Repeat it: {}\n", test.command(round))));
         text
     }
 
@@ -332,7 +287,7 @@ impl Comparison {
         let mut text = format!("{note}\n\n| test | {} | {} | command |\n|---|---|---|---|\n", self.new, self.old);
         for test in tests {
             let [new, old] = [Side::New, Side::Old].map(|side| self.seen(test, side).words());
-            let old = if test.is_upgrade { "upgraded from" } else { &old };
+            let old = if test.is_upgrade { "–" } else { &old };
             let command = self.rounds(test, Side::New).next().map(|round| test.command(round)).unwrap_or_default();
             let _ = writeln!(text, "| {} | {new} | {old} | {command} |", test.title());
         }
@@ -353,33 +308,10 @@ impl Comparison {
         let rows = [row("`kubeadm init`", |round| round.ms.init), row("the joins", |round| round.ms.joins)];
         let (words, rows): (Vec<String>, String) = rows.into_iter().flatten().unzip();
         let (what, new, old) = (markdown(&test.summary), &self.new, &self.old);
-        let head = "the median, and the middle half of all rounds in brackets";
+        let head = "the median, and the middle half of all rounds in brackets. \
+                    *No clear difference* means that chance can explain it; with few rounds, that can hide a real one";
         let part = format!("\n## Times\n\n{what}: {head}.\n\n| | {new} | {old} | ratio | |\n|---|---|---|---|---|\n{rows}");
         (!words.is_empty()).then(|| (words.join(", "), part))
-    }
-}
-
-/// The cells of a row with the times of both versions; `None` with too few of them.
-fn compared(new: &[Duration], old: &[Duration]) -> Option<String> {
-    if new.len().min(old.len()) < ENOUGH {
-        return None;
-    }
-    let quarters =
-        |times: &[Duration]| Some([quantile(times, 0.25)?, quantile(times, 0.5)?, quantile(times, 0.75)?].map(|t| t.as_secs_f64()));
-    let [new, old] = [quarters(new)?, quarters(old)?];
-    let cell = |[low, half, high]: [f64; 3]| format!("{half:.1} s ({low:.1}–{high:.1})");
-    Some(format!("{} | {} | {:.2}", cell(new), cell(old), new[1] / old[1]))
-}
-
-/// The Mann-Whitney test: chance alone gives more than two standard deviations in less than 5 % of all comparisons.
-fn difference(new: &[Duration], old: &[Duration]) -> &'static str {
-    let count = |of: fn(&Duration, &Duration) -> bool| new.iter().map(|new| old.iter().filter(|old| of(new, old)).count()).sum::<usize>();
-    let (slower, faster) = (count(Duration::gt), count(Duration::lt));
-    let variance = new.len() * old.len() * (new.len() + old.len() + 1) / 3;
-    match () {
-        () if slower.abs_diff(faster).pow(2) <= 4 * variance => "no clear difference",
-        () if slower > faster => "slower",
-        () => "faster",
     }
 }
 
@@ -390,9 +322,11 @@ mod tests {
     use super::*;
 
     /// What a round shows.
+    #[derive(Clone)]
     enum Showed {
         Passes(u64),
         KnownBug,
+        OtherKnownBug,
         Fails,
         FailsWithoutReason,
         LosesWrites,
@@ -427,6 +361,7 @@ mod tests {
             let (outcome, reasons, known) = match showed {
                 Passes(_) => ("passed", json!([]), json!([])),
                 KnownBug => ("passed", json!([]), bug),
+                OtherKnownBug => ("passed", json!([]), why("join / known bad: kubernetes/test_infra#2", "a panic")),
                 KnownBugAndLaterFailure => ("failed", why("later / lostWrites", "3 lost"), bug),
                 KnownBugButTooBusy => ("inconclusive", why("join / promotion", "busy"), bug),
                 FailsAndLosesWrites => ("failed", json!([why("join", "no space")[0], why("join / lostWrites", "3 lost")[0]]), json!([])),
@@ -498,7 +433,12 @@ mod tests {
     fn a_failure_of_the_old_version_only_excuses_the_same_one() {
         for (at, (new, old, finding)) in [
             (vec![Fails], vec![Fails], Finding::Nothing),
-            (vec![Fails], vec![KnownBug], Finding::Nothing),
+            (vec![KnownBug], vec![KnownBug], Finding::Nothing),
+            (vec![Fails], vec![KnownBug], Finding::Worse),
+            (vec![LosesWrites], vec![KnownBug], Finding::Worse),
+            (vec![OtherKnownBug], vec![KnownBug], Finding::Worse),
+            (vec![KnownBug], vec![LosesWrites], Finding::Worse),
+            (vec![FailsAndLosesWrites; 3], vec![FailsAndLosesWrites, Fails, Fails], Finding::Worse),
             (vec![Fails, Fails, Passes(1)], vec![Fails, Passes(1), Passes(1)], Finding::Nothing),
             (vec![Fails, LosesWrites], vec![Fails], Finding::Worse),
             (vec![Fails, Fails, Fails], vec![Fails, Passes(1), Passes(1)], Finding::Worse),
@@ -519,11 +459,32 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_that_chance_explains_is_not_reported() {
-        let old = [25, 31, 31, 32, 32].map(Duration::from_secs);
-        for (new, wanted) in [([30, 33, 34, 34, 35], "no clear difference"), ([33; 5], "slower"), ([20; 5], "faster")] {
-            assert_eq!(difference(&new.map(Duration::from_secs), &old), wanted);
+    fn the_errors_of_both_versions_are_shown() {
+        let page = comparison(&[("bugs/one", NEW, Fails), ("bugs/one", OLD, OtherKnownBug)]).page().0;
+        assert!(page.contains("no space") && page.contains("v1.36.3: a panic") && page.contains("/test_infra/issues/2>"), "{page}");
+    }
+
+    #[test]
+    fn a_rare_failure_is_only_fixed_after_enough_rounds_without_it() {
+        for (passes, is_fixed) in [(4, false), (5, true)] {
+            let mut rounds = vec![("bugs/one", NEW, Passes(1)); passes];
+            rounds.extend([("bugs/one", OLD, Fails), ("bugs/one", OLD, Passes(1))]);
+            assert_eq!(comparison(&rounds).page().0.contains("Fixed since"), is_fixed, "{passes} rounds");
         }
+    }
+
+    #[test]
+    fn a_failure_before_the_upgrade_is_not_one_of_the_new_version() {
+        assert!(include_str!("../../workflows/lifecycle/upgrade.yaml").contains(&format!("- name: {UPGRADE_TASK}\n")));
+        let before = ledger(&[("lifecycle/upgrade", OLD, Fails)]);
+        assert_eq!(comparison_of(&before).page().1, Finding::Unknown);
+        assert_eq!(comparison_of(&before.replace(r#""ms":{"#, r#""ms":{"tasks":{"upgrade":1},"#)).page().1, Finding::Worse);
+    }
+
+    #[test]
+    fn rounds_with_several_versions_of_etcd_cause_a_warning() {
+        let both = ledger(&[("bugs/one", NEW, Fails), ("bugs/one", OLD, Passes(1))]).replacen("3.6.16", "3.5.0", 1);
+        assert!(comparison_of(&both).page().0.contains("Warning: the rounds used several versions of etcd"));
     }
 
     #[test]
