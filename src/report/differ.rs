@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::ledger::{Entry, Reason};
-use super::rounds::{Outcome, quantile};
+use super::rounds::{Outcome, count, quantile};
 use crate::expect::KNOWN_BAD;
 
-/// So often a test runs with each version if it fails in a way that is not known.
+/// Rounds with each version for a test whose failure is not a known bug.
 pub(super) const ROUNDS: usize = 3;
 /// With fewer rounds, times are not compared.
 pub(super) const ENOUGH: usize = 5;
@@ -52,10 +52,9 @@ impl Seen<'_> {
         self.is_more_frequent(self.failed.len(), old, old.failed.len()) || self.new_failure(old).is_some()
     }
 
-    /// At the failure rate seen here, would so many rounds in a row pass in less than 5 % of all attempts?
+    /// At the failure rate seen here, is the chance that `passes` rounds all pass below 5 %?
     pub(super) fn rules_out(&self, passes: usize) -> bool {
-        let float = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
-        !self.failed.is_empty() && (float(self.passed) / float(self.conclusive())).powf(float(passes)) < 0.05
+        !self.failed.is_empty() && (count(self.passed) / count(self.conclusive())).powf(count(passes)) < 0.05
     }
 
     /// `failed in 2 of 3 rounds`.

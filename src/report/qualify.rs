@@ -14,7 +14,7 @@ use super::tone::one_line;
 use crate::expect::KNOWN_BAD;
 use crate::sys::shell;
 
-/// So often the first test runs with each version at most, to compare times.
+/// Maximum rounds of the first test with each version, to compare times.
 const TIMED: usize = 20;
 /// This many tests are compared completely before the others start, because the budget may not be enough for all.
 const FIRST_PART: usize = 12;

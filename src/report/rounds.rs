@@ -129,7 +129,7 @@ fn at_most(n: usize, k: usize, p: f64) -> f64 {
     sum
 }
 
-fn count(n: usize) -> f64 {
+pub(super) fn count(n: usize) -> f64 {
     f64::from(u32::try_from(n).unwrap_or(u32::MAX))
 }
 
