@@ -33,6 +33,8 @@ pub(crate) struct Ask<'a> {
     /// After a failed step nothing new will appear, so each wait is short.
     failed: bool,
     stop: &'a Stop,
+    /// Did the stop end a wait early?
+    interrupted: Cell<bool>,
     /// When the last wait ended.
     to: Cell<Stamp>,
     evidence: RefCell<Vec<Evidence>>,
@@ -48,7 +50,17 @@ impl<'a> Ask<'a> {
         stop: &'a Stop,
         before: Vec<Evidence>,
     ) -> Self {
-        Self { world, task, began, ended, failed, stop, to: Cell::new(ended), evidence: RefCell::new(before) }
+        Self {
+            world,
+            task,
+            began,
+            ended,
+            failed,
+            stop,
+            interrupted: Cell::new(false),
+            to: Cell::new(ended),
+            evidence: RefCell::new(before),
+        }
     }
 
     /// Publishes evidence, which the verdicts are based on.
@@ -60,7 +72,10 @@ impl<'a> Ask<'a> {
     /// Samples until `enough` returns true or the time is up; returns the last sample. Everything until then counts as part of the task.
     pub(super) async fn until<T>(&self, limit: Duration, sample: impl AsyncFnMut() -> T, enough: impl Fn(&T) -> bool) -> T {
         let limit = if self.failed { limit.min(ANSWER) } else { limit };
-        let last = last_seen(&Patience { limit, every: EVERY, stop: self.stop.soft.clone() }, sample, enough).await;
+        let last = last_seen(&Patience { limit, every: EVERY, stop: self.stop.soft.clone() }, sample, &enough).await;
+        if self.stop.soft.is_cancelled() && !enough(&last) {
+            self.interrupted.set(true);
+        }
         self.to.set(Stamp::now());
         last
     }
@@ -76,9 +91,13 @@ impl<'a> Ask<'a> {
     }
 
     /// Ends the time after the step: the verdicts are based on what was seen until then.
-    pub(crate) async fn end<T>(self, read: impl FnOnce(&Seen<'_>) -> T) -> T {
+    /// `None` if the stop ended a wait early, because the cluster did not get its time.
+    pub(crate) async fn end<T>(self, read: impl FnOnce(&Seen<'_>) -> T) -> Option<T> {
         // the parts of a join are published slightly after the node is Ready
         self.until_seen(SPANS, |seen| explained(seen.state, seen.window)).await;
+        if self.interrupted.get() {
+            return None;
+        }
         if self.seen(|seen| failed(seen).next().is_some()) {
             self.publish(Evidence::Members { members: self.members().await });
         }
@@ -86,7 +105,7 @@ impl<'a> Ask<'a> {
         let window = Event::Evidence { index: self.task, evidence: window };
         // a copy, because some verdicts take seconds
         let state = self.world.events.publish_and_read(window, |state| state.cluster.clone());
-        self.by(&state, self.to.get(), read)
+        Some(self.by(&state, self.to.get(), read))
     }
 
     fn by<T>(&self, state: &ClusterState, to: Stamp, read: impl FnOnce(&Seen<'_>) -> T) -> T {

@@ -18,6 +18,8 @@ pub(super) struct Watch {
 struct Judge {
     /// The invariants that still hold; `None` once the case has ended.
     all: Option<Invariance>,
+    /// Cancelled by a signal. A violation after that is reported, but may be caused by the signal and does not fail the case.
+    signal: CancellationToken,
     /// Cancelled when a violation ends the case's ordinary tasks.
     stop: Option<CancellationToken>,
     /// Does the workflow list known failures?
@@ -31,11 +33,12 @@ struct Judge {
 }
 
 impl Watch {
-    /// Judges from now on. `learners`: how many etcd accepts at a time. With `failFast`, a violation cancels `stop`.
-    pub(super) fn begin(which: &Invariants, learners: usize, events: &Bus, stop: &Stop, known: bool) -> Self {
+    /// Judges from now on. `learners`: how many etcd accepts at a time. With `failFast`, a violation cancels `part`.
+    pub(super) fn begin(which: &Invariants, learners: usize, events: &Bus, stop: &Stop, part: &Stop, known: bool) -> Self {
         let judge = Arc::new(Mutex::new(Judge {
             all: Some(Invariance::new(which, learners)),
-            stop: which.fail_fast.then(|| stop.soft.clone()),
+            signal: stop.soft.clone(),
+            stop: which.fail_fast.then(|| part.soft.clone()),
             known,
             broken: None,
             ends_by: None,
@@ -46,6 +49,11 @@ impl Watch {
             events.watch(Box::new(move |entry, state| lock(&judge).apply(entry, state)));
         }
         Self { events: events.clone(), judge }
+    }
+
+    /// Does a violation fail the case?
+    pub(super) fn is_broken(&self) -> bool {
+        lock(&self.judge).broken.is_some()
     }
 
     /// Why only forced tasks still run.
@@ -82,7 +90,6 @@ impl Judge {
             self.held.push((one, judgement));
             return None;
         }
-        // a violation after a signal may be caused by the signal
         if let Some(stop) = self.stop.as_ref().filter(|stop| !stop.is_cancelled() && one.about().ends_tasks) {
             // set before the cancellation, so that the next task can give the reason
             self.ends_by.get_or_insert_with(|| judgement.name.clone());
@@ -93,7 +100,7 @@ impl Judge {
 
     fn judged(&mut self, one: Invariant, judgement: Judgement) -> Event {
         // objects that cleanup leaves behind have their own exit code
-        if judgement.verdict == Verdict::Fail && one != Invariant::NothingLeft {
+        if judgement.verdict == Verdict::Fail && one != Invariant::NothingLeft && !self.signal.is_cancelled() {
             self.broken.get_or_insert_with(|| judgement.name.clone());
         }
         Event::Judged { index: 0, task: INVARIANTS.to_owned(), judgement }

@@ -20,6 +20,7 @@ pub(super) async fn prepare(task: &Task, world: &World) -> Vec<Evidence> {
 }
 
 /// Waits for the cluster to reach the expected state, and judges it; also returns what failed joins have left.
+/// `None` if the stop ended a wait early.
 pub(super) async fn judge(
     task: &Task,
     world: &World,
@@ -27,10 +28,10 @@ pub(super) async fn judge(
     (began, ended): (Stamp, Stamp),
     failed: bool,
     stop: &Stop,
-) -> (Vec<Judgement>, Residues) {
+) -> Option<(Vec<Judgement>, Residues)> {
     let ask = Ask::new(world, task.index, (began, ended), failed, stop, prepared);
     if task.expect.is_empty() && ask.seen(|seen| seen.residues().is_empty()) {
-        return Default::default();
+        return Some(Default::default());
     }
     for (key, one) in task.expect.each() {
         match ask.seen(|seen| seen.unmet(one.when())) {

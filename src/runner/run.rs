@@ -33,7 +33,7 @@ pub async fn run(plan: &Plan, world: &mut World, stop: &Stop, retain: bool) -> C
     let mut result = CaseResult::default();
     // a violated invariant stops ordinary tasks, but not cleanup
     let part = stop.part();
-    let watch = Watch::begin(&plan.invariants, plan.topology.max_learners(), &world.events, &part, !plan.known_bad.is_empty());
+    let watch = Watch::begin(&plan.invariants, plan.topology.max_learners(), &world.events, stop, &part, !plan.known_bad.is_empty());
     // why only forced tasks still run: a task failed, also in a known way, or an invariant was violated
     let mut ended_by: Option<String> = None;
     let mut is_known = false;
@@ -44,7 +44,7 @@ pub async fn run(plan: &Plan, world: &mut World, stop: &Stop, retain: bool) -> C
     }
     for task in &plan.tasks {
         if matches!(task.step, Step::Delete(_)) {
-            end_faults(world, &mut result).await;
+            end_faults(world, stop, &mut result).await;
         }
         let ended = match skip_reason(task, world, &part, retain, ended_by.as_deref()) {
             Some(reason) => task::skip(task, world, &reason),
@@ -63,12 +63,13 @@ pub async fn run(plan: &Plan, world: &mut World, stop: &Stop, retain: bool) -> C
             ended_by = Some(why);
             keep_logs(world, stop).await;
         }
-        result.stopped |= ended_by.is_none() && stop.soft.is_cancelled();
         if ended.counts && result.failed.is_none() {
             result.failed = Some(task.name.clone());
         }
+        // here too, because a forced task may fail due to the signal
+        result.stopped |= stop.soft.is_cancelled() && result.failed.is_none() && !watch.is_broken();
     }
-    end_faults(world, &mut result).await;
+    end_faults(world, stop, &mut result).await;
     // also if there is no `delete` task, or if it failed or was skipped
     if !retain && made {
         result.left = clean_up(world, stop).await.is_err();
@@ -76,19 +77,23 @@ pub async fn run(plan: &Plan, world: &mut World, stop: &Stop, retain: bool) -> C
     if let Some(observer) = world.observer.take() {
         observer.stop().await;
     }
-    let broken = watch.end(is_known);
-    if ended_by.is_none() && result.failed.is_none() && broken.is_none() && !stop.soft.is_cancelled() {
+    result.failed = result.failed.or(watch.end(is_known));
+    result.stopped |= stop.soft.is_cancelled() && result.failed.is_none();
+    if ended_by.is_none() && result.failed.is_none() && !result.stopped {
         result.failed = unexpected_pass(plan, world);
     }
-    result.failed = result.failed.or(broken);
     result
 }
 
 /// Heals the remaining faults, and judges those that no task has healed.
-async fn end_faults(world: &World, result: &mut CaseResult) {
+async fn end_faults(world: &World, stop: &Stop, result: &mut CaseResult) {
     let (left, judged) = world.faults.end().await;
     for why in left {
         world.events.warn(format!("a fault of an earlier task may still be active: {why}"));
+    }
+    // the signal may have come before a fault's trigger
+    if stop.soft.is_cancelled() {
+        return;
     }
     for (index, task, judgement) in judged {
         match judgement.verdict {

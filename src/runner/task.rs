@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use super::judge::{judge, prepare};
 use super::{Group, Step, Task, faults, policy};
 use crate::event::{Event, Evidence, Judgement, Outcome, Verdict};
-use crate::expect::{KnownBad, Residues, advice, judge_failure};
+use crate::expect::{KnownBad, advice, judge_failure};
 use crate::step::{self, StepError, TaskContext, World};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -55,7 +55,7 @@ pub(super) async fn run(task: &Task, world: &mut World, stop: &Stop, known: &[Kn
     };
     let armed = match armed.await {
         Ok(armed) => armed,
-        Err(e) => return end(task, world, (outcome(Err(e)), None, Vec::new()), clock, &stop, known).await,
+        Err(e) => return end(task, world, (not_armed(e, &stop), None, Vec::new()), clock, &stop, known).await,
     };
     let whole = world.faults.clone();
     let work = async |part: &Stop| {
@@ -82,7 +82,7 @@ async fn run_in_group(task: &Task, world: &World, stop: &Stop, known: &[KnownBad
     let clock = begin(task, world).await;
     let armed = match faults::arm(task, world, &stop).await {
         Ok(armed) => armed,
-        Err(e) => return end(task, world, (outcome(Err(e)), None, Vec::new()), clock, &stop, known).await,
+        Err(e) => return end(task, world, (not_armed(e, &stop), None, Vec::new()), clock, &stop, known).await,
     };
     let mut failed_joins = None;
     let work =
@@ -148,7 +148,7 @@ async fn begin(task: &Task, world: &World) -> Begun {
 async fn end(
     task: &Task,
     world: &World,
-    (outcome, failed_joins, of_faults): (Outcome, Option<usize>, Vec<Judgement>),
+    (mut outcome, failed_joins, of_faults): (Outcome, Option<usize>, Vec<Judgement>),
     (began, clock, prepared): Begun,
     stop: &Stop,
     known: &[KnownBad],
@@ -156,17 +156,24 @@ async fn end(
     let took = clock.elapsed();
     // the expectation `joins` decides whether the right joins have failed
     let may_fail = failed_joins.filter(|failed| task.expect.joins.as_ref().is_some_and(|joins| joins.allow(*failed)));
-    let (mut judgements, mut residues) = (Vec::new(), Residues::new());
+    let mut judged = None;
     if !stop.soft.is_cancelled() {
         let (ended, kubernetes) = (Stamp::now(), world.kubernetes().map(str::to_owned));
         let evidence = Evidence::Step { outcome: outcome.clone(), failed_joins, kubernetes, began, ended };
         world.events.publish(Event::Evidence { index: task.index, evidence });
         let failed = !outcome.passed() && may_fail.is_none();
-        (judgements, residues) = judge(task, world, prepared, (began, ended), failed, stop).await;
+        judged = judge(task, world, prepared, (began, ended), failed, stop).await;
     }
-    if !stop.soft.is_cancelled() {
-        judgements.extend(of_faults);
+    // Without verdicts, a task has not passed, and a failure may be an expected or a known one.
+    let needs_verdicts = if outcome.reason().is_some() {
+        may_fail.is_some() || policy::known(known, world).any(|entry| entry.fails.step == task.name)
+    } else {
+        !task.expect.is_empty() || !of_faults.is_empty()
+    };
+    if judged.is_none() && needs_verdicts {
+        outcome = Outcome::Stopped;
     }
+    let (mut judgements, residues) = judged.map(|(own, residues)| ([own, of_faults].concat(), residues)).unwrap_or_default();
     if matches!(task.step, Step::Join(_) | Step::Scale(_)) {
         for text in advice(&residues) {
             world.events.note(text);
@@ -233,6 +240,8 @@ async fn limited(
         return Outcome::TimedOut { limit: extended(task.timeout.0) };
     }
     match ended {
+        // one of its tasks has failed before the stop
+        Some(failed @ Err(_)) if matches!(task.step, Step::Group(_)) => outcome(failed),
         Some(ended) if !stop.soft.is_cancelled() || task.force => {
             if let Err(StepError::Joins { failures, .. }) = &ended {
                 *failed_joins = Some(failures.len());
@@ -241,6 +250,11 @@ async fn limited(
         }
         _ => Outcome::Stopped,
     }
+}
+
+/// The outcome of a task whose faults could not be armed.
+fn not_armed(error: StepError, stop: &Stop) -> Outcome {
+    if stop.soft.is_cancelled() { Outcome::Stopped } else { outcome(Err(error)) }
 }
 
 fn outcome(ended: Result<(), StepError>) -> Outcome {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use crate::support::engine::{Way, When};
-use joinder::event::Outcome;
+use joinder::event::{Event, Evidence, Outcome, Verdict};
 use joinder::sys::stop::Stop;
 
-use crate::support::{Rig, Script, plan, workflow};
+use crate::support::{Ran, Rig, Script, plan, workflow};
 
 /// The number of calls of an undisturbed run.
 async fn calls() -> usize {
@@ -31,6 +31,87 @@ async fn a_soft_stop_at_every_call_leaves_nothing() {
         assert!(outcomes.last().is_some_and(Outcome::passed), "{what}");
         let stopped = outcomes.iter().filter(|o| **o == Outcome::Stopped).count();
         assert_eq!(stopped, usize::from(!outcomes[2].passed()), "{what}");
+    }
+}
+
+/// Asserts that a run counts as stopped, and that no task or verdict has failed.
+fn assert_only_stopped(ran: &Ran, what: &str) {
+    assert_eq!((ran.result.stopped, ran.result.failed.as_deref()), (true, None), "{what}: {:?}", ran.outcomes());
+    for event in &ran.events {
+        assert!(!matches!(event, Event::Judged { judgement, .. } if judgement.verdict == Verdict::Fail), "{what}: {event:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_while_an_expectation_waits_is_not_a_failure() {
+    const FULL: Script = Script::Fails("error execution phase etcd-join: etcdserver: too many learner members in cluster");
+    let known = "knownBad: [{kubeadm: {'1.36': '>=1.36.0'}, issue: 'a/b#1', fails: {step: join, error: 'nodes: '}}],";
+    for (script, head, expect) in [
+        (None, "", "{nodes: {ready: 9}}"),
+        (None, "", "{members: {voters: 9}}"),
+        (Some(FULL), "", "{joins: {cp2: {fails: too many}}, nodes: {ready: 9}}"),
+        (Some(FULL), known, "{nodes: {ready: 9}}"),
+    ] {
+        let tasks = format!("[{{name: init, init: {{}}}}, {{name: join, join: {{}}, expect: {expect}}}]");
+        let plan = plan(&format!("{{version: 2, cluster: {{name: one, controlPlanes: 2}}, {head} tasks: {tasks}}}"));
+        let run = async |stop: &Stop| {
+            let rig = Rig::new();
+            if let Some(script) = &script {
+                rig.nodes.script("one-control-plane-2", script.clone());
+            }
+            rig.run(&plan, "r1", stop).await
+        };
+        let (stop, whole) = (Stop::new(), run(&Stop::new()).await.took);
+        let signal = async {
+            tokio::time::sleep(whole.saturating_sub(Duration::from_secs(2))).await;
+            stop.soft.cancel();
+        };
+        let (ran, ()) = tokio::join!(run(&stop), signal);
+        let step_ended = |event: &Event| matches!(event, Event::Evidence { index: 2, evidence: Evidence::Step { .. } });
+        assert!(ran.events.iter().any(step_ended), "{expect}: the signal must come after the step");
+        assert_only_stopped(&ran, expect);
+        assert_eq!(ran.outcome("join"), Outcome::Stopped, "{expect}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_at_every_call_fails_no_fault() {
+    // without a `delete` task, so that the last calls come after the last task
+    let plan = plan(
+        "{version: 2, cluster: {name: one, controlPlanes: 2}, tasks: [
+           {name: init, init: {}, faults: [{id: early, on: {phase: etcd}, do: {pause: {what: kubelet, nodes: cp1}}, until: 1s}]},
+           {name: later, fault: {id: later, on: {event: learner-announced}, do: {partition: {from: cp2, to: first}}, until: 1s}},
+           {name: join, join: {}}]}",
+    );
+    let rig = Rig::new();
+    assert_eq!(rig.run(&plan, "r1", &Stop::new()).await.result.failed, None);
+    for nth in 1..=rig.engine.calls().len() {
+        let (rig, stop) = (Rig::new(), Stop::new());
+        rig.engine.ring(nth, stop.soft.clone());
+        assert_only_stopped(&rig.run(&plan, "r1", &stop).await, &format!("stop at call {nth}"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_does_not_hide_a_failure_that_let_other_tasks_continue() {
+    let wait = "{name: wait, timeout: 9m, wait: {time: 8m}}";
+    for (tasks, failed) in [
+        (
+            format!("{{name: both, group: {{keepGoing: true, tasks: [{{name: nine, expect: {{members: {{voters: 9}}}}}}, {wait}]}}}}"),
+            "both",
+        ),
+        (format!("{{name: fill, exec: {{nodes: first, command: [fill-up]}}}}, {wait}"), "no-alarm"),
+    ] {
+        let head = "version: 2, cluster: {name: one, controlPlanes: 1}, invariants: {failFast: false}";
+        let plan = plan(&format!("{{{head}, tasks: [{{name: init, init: {{}}}}, {tasks}]}}"));
+        let (rig, stop) = (Rig::new(), Stop::new());
+        let signal = async {
+            tokio::time::sleep(Duration::from_mins(2)).await;
+            stop.soft.cancel();
+        };
+        let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), signal);
+        assert_eq!(ran.outcome("wait"), Outcome::Stopped);
+        assert_eq!((ran.result.failed.as_deref(), ran.result.stopped), (Some(failed), false));
     }
 }
 
