@@ -14,6 +14,9 @@ use super::tone::one_line;
 use crate::expect::KNOWN_BAD;
 use crate::sys::shell;
 
+const AS_EXPECTED: &str = "Each line names a situation that was tested. *Passed* means that kubeadm and etcd did what the test expects. \
+                           Some tests expect a failure, because no known version avoids it.";
+
 /// Maximum rounds of the first test with each version, to compare times.
 const TIMED: usize = 20;
 /// This many tests are compared completely before the others start, because the budget may not be enough for all.
@@ -225,7 +228,7 @@ impl Comparison {
         for (group, tests) in &groups {
             let _ = write!(text, "\n## {}\n\n", self.heading(*group));
             text += &match group {
-                Group::Passed => self.table("Each line names a situation that was tested, not a problem that occurred.", tests),
+                Group::Passed => self.table(AS_EXPECTED, tests),
                 Group::Open => self.table("Each line names a situation to test. Call `joinder qualify` again to continue.", tests),
                 _ => tests.iter().map(|test| self.problem(test)).collect(),
             };
@@ -238,7 +241,7 @@ impl Comparison {
             Group::Worse => format!("New problems in {}", self.new),
             Group::Fixed => format!("Fixed since {}", self.old),
             Group::Both => "Problems of both versions".into(),
-            Group::Passed => "No problem found".into(),
+            Group::Passed => "As expected".into(),
             Group::Open => "No result yet".into(),
         }
     }
