@@ -91,7 +91,7 @@ impl<'a> Ask<'a> {
     }
 
     /// Ends the time after the step: the verdicts are based on what was seen until then.
-    /// `None` if the stop ended a wait early, because the cluster did not get its time.
+    /// `None` if the stop ended a wait early: the cluster might still have reached the expected state.
     pub(crate) async fn end<T>(self, read: impl FnOnce(&Seen<'_>) -> T) -> Option<T> {
         // the parts of a join are published slightly after the node is Ready
         self.until_seen(SPANS, |seen| explained(seen.state, seen.window)).await;

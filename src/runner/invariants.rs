@@ -21,7 +21,7 @@ struct Judge {
     /// Cancelled by a signal. A violation after that is reported, but may be caused by the signal and does not fail the case.
     signal: CancellationToken,
     /// Cancelled when a violation ends the case's ordinary tasks.
-    stop: Option<CancellationToken>,
+    part: Option<CancellationToken>,
     /// Does the workflow list known failures?
     known: bool,
     /// The first violated invariant.
@@ -38,7 +38,7 @@ impl Watch {
         let judge = Arc::new(Mutex::new(Judge {
             all: Some(Invariance::new(which, learners)),
             signal: stop.soft.clone(),
-            stop: which.fail_fast.then(|| part.soft.clone()),
+            part: which.fail_fast.then(|| part.soft.clone()),
             known,
             broken: None,
             ends_by: None,
@@ -90,10 +90,10 @@ impl Judge {
             self.held.push((one, judgement));
             return None;
         }
-        if let Some(stop) = self.stop.as_ref().filter(|stop| !stop.is_cancelled() && one.about().ends_tasks) {
+        if let Some(part) = self.part.as_ref().filter(|part| !part.is_cancelled() && one.about().ends_tasks) {
             // set before the cancellation, so that the next task can give the reason
             self.ends_by.get_or_insert_with(|| judgement.name.clone());
-            stop.cancel();
+            part.cancel();
         }
         Some(self.judged(one, judgement))
     }

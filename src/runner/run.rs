@@ -66,7 +66,7 @@ pub async fn run(plan: &Plan, world: &mut World, stop: &Stop, retain: bool) -> C
         if ended.counts && result.failed.is_none() {
             result.failed = Some(task.name.clone());
         }
-        // here too, because a forced task may fail due to the signal
+        // before the next task, because the signal may make a forced task fail
         result.stopped |= stop.soft.is_cancelled() && result.failed.is_none() && !watch.is_broken();
     }
     end_faults(world, stop, &mut result).await;

@@ -164,7 +164,7 @@ async fn end(
         let failed = !outcome.passed() && may_fail.is_none();
         judged = judge(task, world, prepared, (began, ended), failed, stop).await;
     }
-    // Without verdicts, a task has not passed, and a failure may be an expected or a known one.
+    // a step that passed may still miss its expectations, and one that failed may be meant to fail
     let needs_verdicts = if outcome.reason().is_some() {
         may_fail.is_some() || policy::known(known, world).any(|entry| entry.fails.step == task.name)
     } else {

@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use crate::support::engine::{Way, When};
 use joinder::event::{Event, Evidence, Outcome, Verdict};
+use joinder::runner::Plan;
 use joinder::sys::stop::Stop;
 
 use crate::support::{Ran, Rig, Script, plan, workflow};
+use crate::wanted_failures::FULL;
 
 /// The number of calls of an undisturbed run.
 async fn calls() -> usize {
@@ -34,6 +36,16 @@ async fn a_soft_stop_at_every_call_leaves_nothing() {
     }
 }
 
+/// Runs a plan, and stops it softly after this time.
+async fn stopped_after(time: Duration, rig: &Rig, plan: &Plan) -> Ran {
+    let stop = Stop::new();
+    let signal = async {
+        tokio::time::sleep(time).await;
+        stop.soft.cancel();
+    };
+    tokio::join!(rig.run(plan, "r1", &stop), signal).0
+}
+
 /// Asserts that a run counts as stopped, and that no task or verdict has failed.
 fn assert_only_stopped(ran: &Ran, what: &str) {
     assert_eq!((ran.result.stopped, ran.result.failed.as_deref()), (true, None), "{what}: {:?}", ran.outcomes());
@@ -44,9 +56,8 @@ fn assert_only_stopped(ran: &Ran, what: &str) {
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_while_an_expectation_waits_is_not_a_failure() {
-    const FULL: Script = Script::Fails("error execution phase etcd-join: etcdserver: too many learner members in cluster");
     let known = "knownBad: [{kubeadm: {'1.36': '>=1.36.0'}, issue: 'a/b#1', fails: {step: join, error: 'nodes: '}}],";
-    for (script, head, expect) in [
+    for (error, head, expect) in [
         (None, "", "{nodes: {ready: 9}}"),
         (None, "", "{members: {voters: 9}}"),
         (Some(FULL), "", "{joins: {cp2: {fails: too many}}, nodes: {ready: 9}}"),
@@ -54,19 +65,15 @@ async fn a_stop_while_an_expectation_waits_is_not_a_failure() {
     ] {
         let tasks = format!("[{{name: init, init: {{}}}}, {{name: join, join: {{}}, expect: {expect}}}]");
         let plan = plan(&format!("{{version: 2, cluster: {{name: one, controlPlanes: 2}}, {head} tasks: {tasks}}}"));
-        let run = async |stop: &Stop| {
+        let rig = || {
             let rig = Rig::new();
-            if let Some(script) = &script {
-                rig.nodes.script("one-control-plane-2", script.clone());
+            if let Some(error) = error {
+                rig.nodes.script("one-control-plane-2", Script::Fails(error));
             }
-            rig.run(&plan, "r1", stop).await
+            rig
         };
-        let (stop, whole) = (Stop::new(), run(&Stop::new()).await.took);
-        let signal = async {
-            tokio::time::sleep(whole.saturating_sub(Duration::from_secs(2))).await;
-            stop.soft.cancel();
-        };
-        let (ran, ()) = tokio::join!(run(&stop), signal);
+        let whole = rig().run(&plan, "r1", &Stop::new()).await.took;
+        let ran = stopped_after(whole.saturating_sub(Duration::from_secs(2)), &rig(), &plan).await;
         let step_ended = |event: &Event| matches!(event, Event::Evidence { index: 2, evidence: Evidence::Step { .. } });
         assert!(ran.events.iter().any(step_ended), "{expect}: the signal must come after the step");
         assert_only_stopped(&ran, expect);
@@ -104,12 +111,8 @@ async fn a_stop_does_not_hide_a_failure_that_let_other_tasks_continue() {
     ] {
         let head = "version: 2, cluster: {name: one, controlPlanes: 1}, invariants: {failFast: false}";
         let plan = plan(&format!("{{{head}, tasks: [{{name: init, init: {{}}}}, {tasks}]}}"));
-        let (rig, stop) = (Rig::new(), Stop::new());
-        let signal = async {
-            tokio::time::sleep(Duration::from_mins(2)).await;
-            stop.soft.cancel();
-        };
-        let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), signal);
+        let rig = Rig::new();
+        let ran = stopped_after(Duration::from_mins(2), &rig, &plan).await;
         assert_eq!(ran.outcome("wait"), Outcome::Stopped);
         assert_eq!((ran.result.failed.as_deref(), ran.result.stopped), (Some(failed), false));
     }
@@ -175,13 +178,8 @@ async fn a_hard_stop_does_not_wait_for_an_engine_that_hangs() {
 async fn a_stop_ends_a_boot_whose_agent_never_answers() {
     let rig = Rig::new();
     rig.nodes.mute("one-control-plane-2");
-    let stop = Stop::new();
-    let signal = async {
-        tokio::time::sleep(Duration::from_secs(5)).await;
-        stop.soft.cancel();
-    };
     let plan = workflow("one", "parallel");
-    let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), signal);
+    let ran = stopped_after(Duration::from_secs(5), &rig, &plan).await;
     assert_eq!(ran.outcomes()[0], Outcome::Stopped);
     assert_eq!(ran.left, [""; 0]);
     assert!(ran.took < Duration::from_secs(10), "{:?}", ran.took);
@@ -192,13 +190,8 @@ async fn a_stop_does_not_wait_for_a_call_that_hangs_and_removes_what_it_makes_la
     let rig = Rig::new();
     let target = "one-control-plane-2".to_owned();
     rig.engine.disturb(When::Next { op: "create container", target, times: 1 }, Way::Late(Duration::from_secs(25)));
-    let stop = Stop::new();
-    let signal = async {
-        tokio::time::sleep(Duration::from_secs(5)).await;
-        stop.soft.cancel();
-    };
     let plan = workflow("one", "parallel");
-    let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), signal);
+    let ran = stopped_after(Duration::from_secs(5), &rig, &plan).await;
     assert_eq!(ran.outcomes()[0], Outcome::Stopped);
     assert_eq!((ran.left, ran.result.left), (vec![], false));
     assert!(ran.took < Duration::from_mins(1), "{:?}", ran.took);
@@ -210,12 +203,7 @@ async fn a_stop_does_not_wait_for_a_late_node() {
         let rig = Rig::new();
         let tasks = format!("[{{name: init, init: {{}}}}, {{name: join, join: {join}}}]");
         let plan = plan(&format!("{{version: 2, cluster: {{name: one, controlPlanes: 3}}, tasks: {tasks}}}"));
-        let stop = Stop::new();
-        let signal = async {
-            tokio::time::sleep(Duration::from_secs(30)).await;
-            stop.soft.cancel();
-        };
-        let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), signal);
+        let ran = stopped_after(Duration::from_secs(30), &rig, &plan).await;
         assert_eq!(ran.outcomes()[1], Outcome::Stopped);
         assert!(ran.took < Duration::from_secs(40), "{:?}", ran.took);
     }
@@ -227,13 +215,8 @@ async fn a_stop_in_the_middle_of_kubeadm_ends_it_in_its_node() {
         for script in [Script::Hangs, Script::Stubborn] {
             let rig = Rig::new();
             rig.nodes.script(node, script.clone());
-            let stop = Stop::new();
-            let signal = async {
-                tokio::time::sleep(Duration::from_secs(30)).await;
-                stop.soft.cancel();
-            };
             let plan = workflow("one", "parallel");
-            let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), signal);
+            let ran = stopped_after(Duration::from_secs(30), &rig, &plan).await;
             assert_eq!(ran.outcomes().iter().filter(|o| **o == Outcome::Stopped).count(), 1, "{:?}", ran.outcomes());
             assert_eq!(rig.nodes.cancelled(), [node]);
             assert_eq!(ran.left, [""; 0]);

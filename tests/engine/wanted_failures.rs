@@ -5,7 +5,7 @@ use joinder::sys::stop::Stop;
 
 use crate::support::{Ran, Rig, Script, plan};
 
-const FULL: &str = "error execution phase etcd-join: etcdserver: too many learner members in cluster";
+pub(crate) const FULL: &str = "error execution phase etcd-join: etcdserver: too many learner members in cluster";
 
 async fn run(joins: &str) -> Ran {
     let rig = Rig::new();
