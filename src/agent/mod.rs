@@ -44,3 +44,5 @@ pub use etcd::{EtcdAccess, MemberChange};
 pub const PATH: &str = "/kind/joinder";
 /// The subcommand that runs the agent.
 pub const COMMAND: &str = "agent";
+/// The source address of joinder's connections to etcd that are meant to be refused. It tells them from real ones in etcd's log.
+pub const PROBE_SOURCE: std::net::Ipv4Addr = std::net::Ipv4Addr::new(127, 0, 0, 86);
