@@ -193,6 +193,20 @@ async fn processes_of_a_control_plane_are_killed_paused_and_restarted() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_slow_disk_is_inconclusive_and_the_step_runs_without_it() {
+    let slow = "{id: slow, on: {event: learner-announced}, do: {diskSlow: {nodes: cp2, rate: 1MiB}}}";
+    let rig = Rig::new();
+
+    let ran = run_on(&rig, slow, JOINS, &Stop::new()).await;
+
+    let (judged, reason) = verdict(&ran, "fault slow");
+    assert!(judged == Verdict::Inconclusive && reason.contains("cannot slow down a disk"), "{judged:?} {reason}");
+    assert_eq!(ran.outcome("join"), Outcome::Passed);
+    assert_eq!(joinder::cli::Exit::of(&ran.result, None).code(), 102);
+    clean(&rig, &ran);
+}
+
+#[tokio::test(start_paused = true)]
 async fn what_cannot_be_done_here_is_undecided_and_not_passed() {
     let cut = "{id: cut, on: {event: learner-announced}, do: {partition: {from: cp2, to: first}}}";
     let rig = Rig::new();

@@ -6,6 +6,7 @@ mod certificate;
 mod crash_all;
 mod delay;
 mod disk_full;
+mod disk_slow;
 mod drop_answer;
 mod hold;
 mod kill;
@@ -27,6 +28,7 @@ super::table::faults! {
     "partition": partition::Partition,
     "bandwidth": bandwidth::Bandwidth,
     "diskFull": disk_full::DiskFull,
+    "diskSlow": disk_slow::DiskSlow,
     "certificate": certificate::BadCertificate,
     "manifest": manifest::Manifest,
 }
