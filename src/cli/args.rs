@@ -78,7 +78,6 @@ pub(super) enum Output {
     /// Names only
     Name,
     /// A table
-    #[value(alias = "wide")]
     Table,
     /// JSON
     Json,

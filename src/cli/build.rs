@@ -19,12 +19,12 @@ pub(super) struct NodeImageArgs {
     kubernetes: Source,
     /// etcd version, built from its Go modules
     #[arg(long, value_name = "VERSION", default_value = default_versions::ETCD)]
-    etcd_version: String,
+    pub(super) etcd_version: String,
     /// Use this etcd: the program, or a folder with etcd and etcdctl
     #[arg(long, value_name = "PATH", conflicts_with = "etcd_version")]
-    etcd: Option<PathBuf>,
+    pub(super) etcd: Option<PathBuf>,
     /// Name of the image [default: joinder/node:KUBERNETES-etcdETCD]
-    #[arg(long, alias = "tag")]
+    #[arg(long)]
     image: Option<String>,
     /// Debian mirror [default: the one that apt uses on this machine]
     #[arg(long, value_name = "URL")]
@@ -40,13 +40,13 @@ pub(super) struct NodeImageArgs {
 )]
 pub(super) struct EtcdImageArgs {
     /// etcd version, built from its Go modules
-    #[arg(long, alias = "version", value_name = "VERSION", default_value = default_versions::ETCD)]
+    #[arg(long, value_name = "VERSION", default_value = default_versions::ETCD)]
     etcd_version: String,
     /// Where etcd comes from: `go` (its modules), `debian` (apt's version), or a folder with etcd and etcdctl
     #[arg(long, value_name = "go|debian|PATH", default_value = "go", conflicts_with = "etcd_version")]
     source: String,
     /// Name of the image [default: joinder/etcd:vVERSION]
-    #[arg(long, alias = "tag")]
+    #[arg(long)]
     image: Option<String>,
     /// Print the plan and touch nothing
     #[arg(long)]

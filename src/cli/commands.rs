@@ -11,6 +11,7 @@ use super::fork::{ForkArgs, SaveArgs};
 use super::kinder::action::Do;
 use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
 use super::kinder::variant::{FilesArgs, VariantArgs};
+use super::migrate::MigrateArgs;
 use super::qualify::QualifyArgs;
 use super::value::path;
 
@@ -20,7 +21,7 @@ use super::value::path;
 #[command(
     after_help = "Examples:\n  joinder doctor\n  joinder run join/parallel\n  joinder create cluster --control-plane-nodes 3\n\nExit codes: 0 passed, 100 failed, 102 inconclusive, 2 to 4 not started, 130 and 143 stopped"
 )]
-pub(super) struct Cli {
+pub struct Cli {
     /// kinder's log level; joinder's own flag is `--verbose`
     #[arg(long, global = true, hide = true, value_name = "LEVEL")]
     pub(super) loglevel: Option<String>,
@@ -46,6 +47,9 @@ pub(super) enum Command {
         #[command(flatten)]
         vars: VarArgs,
     },
+    // parsed in `old_spellings.rs`
+    #[command(skip)]
+    Migrate(MigrateArgs),
     /// Print the JSON Schema of workflows
     Schema,
     /// Build node and etcd images
@@ -113,6 +117,9 @@ pub(super) enum Command {
         /// Merge ledgers of `joinder run --repeat` and print a Markdown table of rounds, failures and join times
         #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["dir", "issue"])]
         rounds: Vec<PathBuf>,
+        // set in `old_spellings.rs`
+        #[arg(skip)]
+        compare: Option<PathBuf>,
     },
     /// Remove containers and files that crashed joinder processes left behind
     Gc,

@@ -2,7 +2,6 @@
 
 use std::{io, panic};
 
-use clap::FromArgMatches;
 use clap::error::ErrorKind;
 
 use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
@@ -10,7 +9,7 @@ use super::kinder::{action, e2e, test, variant};
 use super::run::OutputStyle;
 use super::{
     Ended, Exit, Failure, advise, build, cp, create, delete, diag, doctor, exec, export, fork, gc, get, kinder, kubeconfig, lint, manual,
-    pflag, qualify, report, run, runs, schema, version, watch,
+    migrate, parse, qualify, report, run, runs, schema, version, watch,
 };
 use crate::agent;
 use crate::sys::wait::multiply_limits;
@@ -22,9 +21,8 @@ const LEVELS: [&str; 8] = ["panic", "fatal", "error", "warn", "warning", "info",
 pub fn main() -> Exit {
     end_on_panic();
     let called = kinder::InvokedAs::look();
-    let command = manual::command(called);
     let words: Vec<_> = std::env::args_os().collect();
-    let cli = match pflag::matches(command, &words).and_then(|matches| Cli::from_arg_matches(&matches)) {
+    let cli = match parse(&words) {
         Ok(cli) => cli,
         Err(e) => {
             let shown = e.print();
@@ -69,6 +67,7 @@ async fn dispatch(cli: Cli, called: kinder::InvokedAs) -> Ended {
         Command::Test(Test::E2eKubeadm(args)) => e2e::kubeadm(&args).await,
         Command::Qualify(args) => qualify::qualify(args).await,
         Command::Lint { files, vars } => lint::lint(&files, &vars),
+        Command::Migrate(args) => migrate::migrate(&args),
         Command::Schema => schema::schema(),
         Command::Build(Build::NodeImage(args)) => build::node_image(args).await,
         Command::Build(Build::EtcdImage(args)) => build::etcd_image(args).await,
@@ -97,7 +96,7 @@ async fn dispatch(cli: Cli, called: kinder::InvokedAs) -> Ended {
         }
         Command::Watch(args) => watch::watch(&args).await,
         Command::Advise { cluster, output } => advise::advise(&cluster.name, output).await,
-        Command::Report { dir, issue, rounds } => report::report(dir.as_deref(), issue, &rounds),
+        Command::Report { dir, issue, rounds, compare } => report::report(dir.as_deref(), issue, &rounds, compare.as_deref()),
         Command::Gc => gc::collect().await,
         Command::Doctor { nodes, output } => doctor::doctor(nodes, output).await,
         Command::Version { output } => version::version(output).await,

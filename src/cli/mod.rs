@@ -25,6 +25,9 @@ mod kubeconfig;
 mod lint;
 mod list;
 mod manual;
+mod migrate;
+mod old_spellings;
+mod parse;
 mod pflag;
 mod qualify;
 mod report;
@@ -40,6 +43,7 @@ mod watch;
 
 pub use dispatch::main;
 pub use exit::Exit;
+pub use parse::parse;
 
 use args::Output;
 use context::{ATTACH, Signals, engine};

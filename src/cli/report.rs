@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 
-use super::{Ended, diag, show};
-use crate::report::{events, issue, merge, rebuild};
+use super::{Ended, Exit, diag, show};
+use crate::report::{compare, events, issue, merge, rebuild};
 use crate::runner::Replay;
 
-pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf]) -> Ended {
+pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf], other_dir: Option<&Path>) -> Ended {
     let warn = |doubt: &String| diag::say(&format!("warning: {doubt}"));
     let Some(dir) = dir else {
         let merged = merge(rounds)?;
@@ -29,5 +29,9 @@ pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf]) -> 
     // the verdicts are derived again, because this version may judge better than the one that recorded the run
     let mut run = Replay::default();
     events(dir, |told| run.apply(told).iter().for_each(|text| warn(&format!("judged again, {text}"))))?;
-    show::write(&format!("{}\n", rebuilt.page.display()))
+
+    let Some(other_dir) = other_dir else { return show::write(&format!("{}\n", rebuilt.page.display())) };
+    let compared = compare(dir, other_dir).map_err(|error| Exit::BadEnvironment.because(error))?;
+    compared.doubts.iter().for_each(warn);
+    show::write(&format!("{}\n", compared.page.display()))
 }

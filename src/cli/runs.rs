@@ -43,6 +43,11 @@ pub(super) fn runs(dir: &Path, output: Output) -> Ended {
     show::rows(output, ["NAME", "BEGAN", "WORKFLOW", "EXIT"], kept.iter().map(row).collect(), &json!(kept))
 }
 
+/// Is `dir` a run, or a folder with runs?
+pub(super) fn has_runs(dir: &Path) -> bool {
+    list(dir).is_ok_and(|runs| !runs.is_empty())
+}
+
 /// The runs in `dir`, oldest first, or `dir` itself if it is a run.
 fn list(dir: &Path) -> anyhow::Result<Vec<Kept>> {
     let read = |path: &Path, name: String| {

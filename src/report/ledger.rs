@@ -28,7 +28,7 @@ const REASON: usize = 300;
 
 /// A round of a case. The keys are described in `docs/results/rounds/README.md`.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Entry {
+pub struct Entry {
     format: u32,
     run: String,
     joinder: String,

@@ -4,6 +4,7 @@
 //! Each of `line`, `frame`, `summary`, `junit`, `github`, `gitlab`, `page` and `trace` turns the state into one format.
 
 mod board;
+mod compare;
 mod differ;
 mod failed_case;
 mod files;
@@ -35,11 +36,12 @@ mod trace;
 mod view;
 
 pub use board::{Board, Member, Row, Slot, Use};
+pub use compare::compare;
 pub use failed_case::{FailedCase, failed_cases};
 pub use issue::issue;
 pub use jsonl::Artifacts;
 pub use kinder::KinderLines;
-pub use ledger::merge;
+pub use ledger::{Entry as LedgerEntry, merge};
 pub use line::plain_words as words;
 pub use mode::harmless;
 pub use qualify::{Comparison, Finding, Side, Test};

@@ -6,6 +6,7 @@ mod docs;
 mod doing;
 mod e2e;
 mod language;
+mod migrate;
 mod name;
 mod runs;
 mod shapes;

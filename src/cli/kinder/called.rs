@@ -1,5 +1,6 @@
 //! What differs when the program is called as `kinder`: exit codes, the cluster's name, `version`.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
@@ -30,8 +31,12 @@ pub(crate) enum InvokedAs {
 impl InvokedAs {
     /// Taken from the file name of the program or of the link to it.
     pub(crate) fn look() -> Self {
-        let path = PathBuf::from(std::env::args_os().next().unwrap_or_default());
-        if path.ends_with("kinder") { Self::Kinder } else { Self::Joinder }
+        Self::of(&std::env::args_os().next().unwrap_or_default())
+    }
+
+    /// Taken from the first word of a command line.
+    pub(crate) fn of(program: &OsStr) -> Self {
+        if Path::new(program).ends_with("kinder") { Self::Kinder } else { Self::Joinder }
     }
 
     pub(crate) fn is_kinder(self) -> bool {

@@ -224,6 +224,11 @@ impl Reader<'_> {
     }
 }
 
+/// The timeout that this value gives a task; the default if it is not valid.
+pub(in crate::kinder) fn task_limit(node: &Node) -> Duration {
+    Reader { problems: &mut Vec::new() }.limit(Some(node))
+}
+
 /// A task's timeout; 0 means the default.
 ///
 /// # Errors

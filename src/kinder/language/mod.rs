@@ -6,5 +6,6 @@ mod duration;
 mod load;
 mod merge;
 
+pub(super) use decode::task_limit;
 pub use duration::parse as go_duration;
 pub use load::{plans, plans_of_text};

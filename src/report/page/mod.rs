@@ -3,6 +3,7 @@
 //! `view`, `short`, `timeline` and `plots` prepare the data so that the templates contain no logic; `render` fills them in.
 //! Text from files and nodes is escaped by the template engine.
 
+mod compare;
 #[cfg(test)]
 mod long;
 mod plots;
@@ -15,4 +16,5 @@ mod tests;
 mod timeline;
 mod view;
 
+pub(super) use compare::{COMPARISON, CaseState, compare};
 pub(super) use render::{FILE, INDEX, index, page};

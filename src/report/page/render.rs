@@ -12,9 +12,10 @@ use crate::event::{Case, State, Verdict};
 use crate::report::tone::plain;
 use crate::sys::clock::human;
 
-const TEMPLATES: [(&str, &str); 6] = [
+const TEMPLATES: [(&str, &str); 7] = [
     ("page.html", include_str!("page.html")),
     ("index.html", include_str!("index.html")),
+    ("compare.html", include_str!("compare.html")),
     ("base.html", include_str!("base.html")),
     ("timeline.html", include_str!("timeline.html")),
     ("plots.html", include_str!("plots.html")),
@@ -60,7 +61,7 @@ pub(in crate::report) fn index(run: &State) -> io::Result<Vec<u8>> {
     render("index.html", &json!({"title": format!("run {id}"), "sentence": sentence, "cases": cases.iter().map(row).collect::<Vec<_>>()}))
 }
 
-fn render(name: &str, view: &impl Serialize) -> io::Result<Vec<u8>> {
+pub(super) fn render(name: &str, view: &impl Serialize) -> io::Result<Vec<u8>> {
     let mut env = Environment::empty();
     env.set_undefined_behavior(UndefinedBehavior::Strict);
     env.set_auto_escape_callback(|name| if name == "style.css" { AutoEscape::None } else { AutoEscape::Html });

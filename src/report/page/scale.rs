@@ -23,6 +23,11 @@ impl Scale {
         Self { zero, last, seconds: last.since(zero).as_secs_f64().max(1.0) }
     }
 
+    /// The same axis, but at least as long as another one.
+    pub(super) fn extended_to(self, other: Self) -> Self {
+        Self { seconds: self.seconds.max(other.seconds), ..self }
+    }
+
     /// The end of the axis.
     pub(super) fn last(self) -> Stamp {
         self.last

@@ -23,8 +23,17 @@ pub(super) struct Ending {
 
 /// All that the page of a case shows.
 pub(super) fn view(run: &State, case: &Case) -> Value {
+    view_with_scale(run, case, scale(run, case))
+}
+
+/// The time axis of a case.
+pub(super) fn scale(run: &State, case: &Case) -> Scale {
     let last = case.took.map_or(run.cluster.now, |took| case.began.after(took));
-    let scale = Scale::new(run.zero.unwrap_or(case.began), last);
+    Scale::new(run.zero.unwrap_or(case.began), last)
+}
+
+/// As [`view`], on a given time axis.
+pub(super) fn view_with_scale(run: &State, case: &Case, scale: Scale) -> Value {
     let mut findings: Vec<(u8, Value)> = Vec::new();
     let mut passed = Vec::new();
     for task in &case.tasks {

@@ -64,7 +64,7 @@ pub(crate) struct OtherLanguage {
 
 /// Reads a workflow file, and plans each of its cases. `other`: a language that is accepted in addition to joinder's.
 pub(crate) fn plans(path: &Path, request: &Request, other: OtherLanguage) -> Result<Loaded, Problems> {
-    let text = file::read(path).map_err(|problem| Problems::new(Sources::default(), vec![problem], false))?;
+    let text = file::read(path)?;
     plans_of_text(path, &text, request, Some(other))
 }
 

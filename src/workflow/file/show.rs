@@ -32,6 +32,18 @@ impl Problems {
     pub fn count(&self) -> usize {
         self.all.len()
     }
+
+    /// The text of the first error, without its position.
+    pub(crate) fn first(&self) -> &str {
+        self.all.first().map_or("", |problem| &problem.what)
+    }
+}
+
+impl From<Problem> for Problems {
+    /// For an error without a position.
+    fn from(problem: Problem) -> Self {
+        Self::new(Sources::default(), vec![problem], false)
+    }
 }
 
 impl fmt::Display for Problems {

@@ -1,0 +1,20 @@
+//! From the words of a command line to a command.
+
+use std::ffi::OsString;
+
+use clap::FromArgMatches;
+
+use super::commands::Cli;
+use super::{InvokedAs, manual, old_spellings, pflag};
+
+/// Parses a command line whose first word is the program's name, and runs nothing.
+///
+/// # Errors
+/// What is wrong with it, or the help or version that it asks for.
+pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
+    let called = InvokedAs::of(words.first().map(OsString::as_os_str).unwrap_or_default());
+    let grammar = manual::command(called);
+
+    let current = pflag::matches(grammar.clone(), words).and_then(|matches| Cli::from_arg_matches(&matches));
+    old_spellings::fall_back(current, grammar, words, called)
+}

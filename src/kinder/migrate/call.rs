@@ -1,0 +1,94 @@
+//! A task's call of kinder, split into words and flags.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::files::Command;
+
+/// Flags that take no value.
+const SWITCHES: [&str; 8] =
+    ["retain", "external-etcd", "external-load-balancer", "dry-run", "use-phases", "parallel", "all", "single-node"];
+
+/// `kinder WORD… --FLAG=VALUE… -- REST…`.
+#[derive(Debug, Default)]
+pub(super) struct Call {
+    pub(super) words: Vec<String>,
+    flags: BTreeMap<String, String>,
+    pub(super) dropped_flags: BTreeSet<DroppedFlag>,
+    pub(super) rest: Vec<String>,
+    pub(super) has_dir: bool,
+}
+
+/// A flag that no step has, and that does not change what happens to the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum DroppedFlag {
+    KubeadmVerbosity,
+    Wait,
+}
+
+impl DroppedFlag {
+    pub(super) fn note(self) -> &'static str {
+        match self {
+            Self::KubeadmVerbosity => "no step has --kubeadm-verbosity: kubeadm runs with --v=5",
+            Self::Wait => "no step has --wait: it waits as long as its timeout",
+        }
+    }
+}
+
+impl Call {
+    /// `None` if the command is not kinder.
+    pub(super) fn parse(command: &Command) -> Option<Self> {
+        if !command.is_kinder() {
+            return None;
+        }
+        let mut call = Self { has_dir: command.has_dir, ..Self::default() };
+
+        let mut args = command.args.iter().cloned();
+        while let Some(arg) = args.next() {
+            if arg == "--" {
+                call.rest.extend(args.by_ref());
+            } else if let Some(flag) = arg.strip_prefix("--") {
+                match flag.split_once('=') {
+                    Some((name, value)) => call.add_flag(name, value.to_owned()),
+                    None if SWITCHES.contains(&flag) => call.add_flag(flag, "true".into()),
+                    None => call.add_flag(flag, args.next().unwrap_or_default()),
+                }
+            } else if let Some(level) = arg.strip_prefix("-v") {
+                let level = if level.is_empty() { args.next().unwrap_or_default() } else { level.to_owned() };
+                call.add_flag("kubeadm-verbosity", level);
+            } else {
+                call.words.push(arg);
+            }
+        }
+        Some(call)
+    }
+
+    fn add_flag(&mut self, name: &str, value: String) {
+        let is_above_zero = value.contains(|digit| matches!(digit, '1'..='9'));
+        match name {
+            "loglevel" => {}
+            "kubeadm-verbosity" => self.dropped_flags.extend([DroppedFlag::KubeadmVerbosity]),
+            // a step always waits, so it cannot replace a call with `--wait=0`
+            "wait" if is_above_zero => self.dropped_flags.extend([DroppedFlag::Wait]),
+            _ => self.flags.extend([(name.to_owned(), value)]),
+        }
+    }
+
+    /// Its first two words, such as `do` and `kubeadm-init`.
+    pub(super) fn subcommand(&self) -> (&str, &str) {
+        let word = |index: usize| self.words.get(index).map_or("", String::as_str);
+        (word(0), word(1))
+    }
+
+    pub(super) fn flag(&self, name: &str) -> Option<&str> {
+        self.flags.get(name).map(String::as_str)
+    }
+
+    pub(super) fn cluster_name(&self) -> &str {
+        self.flag("name").unwrap_or("kind")
+    }
+
+    /// The first flag that is neither `--name` nor one of `supported`.
+    pub(super) fn unsupported_flag(&self, supported: &[&str]) -> Option<&str> {
+        self.flags.keys().map(String::as_str).find(|flag| *flag != "name" && !supported.contains(flag))
+    }
+}

@@ -1,0 +1,82 @@
+//! Finds the text in version 2 that keeps most of a file and still means the same.
+
+use std::path::Path;
+
+use super::equivalence;
+use super::files::{self, File};
+use super::layout::Layout;
+use super::steps::{self, Steps};
+use super::writer::write_workflow;
+use crate::kinder::language::plans_of_text;
+use crate::runner::{Artifacts, Language, Loaded, Request};
+use crate::workflow::file::read;
+use crate::workflow::{ARTIFACTS, Labels, Problems};
+
+/// A workflow in version 2.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Migration {
+    /// Its text.
+    pub text: String,
+    /// How it differs from the file: commands that stayed, what steps do in another way, comments that are lost.
+    pub notes: Vec<String>,
+}
+
+/// Writes a file of version 1 in version 2; `None` if it is of version 2 already.
+///
+/// # Errors
+/// What is wrong with the file, or with the text that was made of it.
+pub fn migrate(path: &Path, request: &Request) -> Result<Option<Migration>, Problems> {
+    // the text depends neither on what a label stands for, nor on where artifacts go
+    let labels = Labels::new(|_| Ok("v1.0.0".into()));
+    let request = Request { labels, artifacts: Artifacts::Here(ARTIFACTS.into()), ..request.clone() };
+
+    let text = read(path)?;
+    let planned = plans_of_text(path, &text, &request)?;
+    if planned.plans.iter().all(|plan| plan.language == Language::V2) {
+        return Ok(None);
+    }
+
+    let original = Original { path, file: files::load(path, text)?, planned, request };
+    let problems = match original.convert(Layout::Kept) {
+        Ok(migration) => return Ok(Some(migration)),
+        Err(problems) => problems,
+    };
+
+    let Ok(mut migration) = original.convert(Layout::Rewritten) else { return Err(problems) };
+    migration.notes.push(format!("its lines could not stay, so all but the comments at its top are lost: {}", problems.first()));
+    Ok(Some(migration))
+}
+
+/// The workflow of version 1.
+struct Original<'a> {
+    path: &'a Path,
+    file: File,
+    planned: Loaded,
+    request: Request,
+}
+
+impl Original<'_> {
+    /// With joinder's steps if they can replace kinder's commands, else with the commands.
+    fn convert(&self, layout: Layout) -> Result<Migration, Problems> {
+        let commands = self.file.commands();
+        let reason = match steps::recognise(&commands) {
+            Ok(steps) => match self.write_checked(steps, layout) {
+                Ok(migration) => return Ok(migration),
+                Err(problems) => problems.first().replace('\n', " "),
+            },
+            Err(obstacle) => obstacle.to_string(),
+        };
+
+        let mut no_steps = Steps::default();
+        if commands.iter().any(files::Command::is_kinder) {
+            no_steps.notes.push(format!("kinder's commands stay commands: {reason}"));
+        }
+        self.write_checked(no_steps, layout)
+    }
+
+    fn write_checked(&self, steps: Steps, layout: Layout) -> Result<Migration, Problems> {
+        let text = write_workflow(&self.file, &steps, layout);
+        equivalence::check(&self.planned, &text, self.path, &self.request)?;
+        Ok(Migration { text, notes: steps.notes })
+    }
+}

@@ -1,0 +1,124 @@
+//! A workflow of version 1 with the files that it imports, each as text and as a tree.
+
+use std::path::{Path, PathBuf};
+
+use crate::workflow::file::{Dialect, Node, Problem, Problems, Sources, Style, Text, Value, read, yaml11_text};
+
+pub(super) struct File {
+    path: PathBuf,
+    pub(super) text: String,
+    pub(super) root: Node,
+    /// For each task, the file that it imports.
+    pub(super) imports: Vec<Option<File>>,
+}
+
+/// The command of a task, with its templates unexpanded.
+#[derive(Clone, Debug)]
+pub(super) struct Command {
+    pub(super) program: String,
+    pub(super) args: Vec<String>,
+    /// Does it run in a folder of its own?
+    pub(super) has_dir: bool,
+}
+
+/// Reads a workflow that has been planned, so that its imports form no circle.
+pub(super) fn load(path: &Path, text: String) -> Result<File, Problems> {
+    let (mut sources, mut problems) = (Sources::default(), Vec::new());
+
+    match File::parse(path, text, &mut sources, &mut problems) {
+        Ok(file) if problems.is_empty() => return Ok(file),
+        Ok(_) => {}
+        Err(problem) => problems.push(problem),
+    }
+    Err(Problems::new(sources, problems, false))
+}
+
+impl File {
+    fn parse(path: &Path, text: String, sources: &mut Sources, problems: &mut Vec<Problem>) -> Result<Self, Problem> {
+        let root = sources.parse(path, &text)?.read_as(Dialect::Yaml11, &text, problems);
+        refuse_merge_keys(&root, problems);
+
+        let mut imports = Vec::new();
+        for task in list_items(&root, "tasks") {
+            let import = text_value(task, "import");
+            if import.is_empty() {
+                imports.push(None);
+                continue;
+            }
+            let target = path.parent().unwrap_or(Path::new("")).join(import);
+            imports.push(Some(Self::parse(&target, read(&target)?, sources, problems)?));
+        }
+        Ok(Self { path: path.to_owned(), text, root, imports })
+    }
+
+    pub(super) fn name(&self) -> String {
+        self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+    }
+
+    /// The commands of all tasks, also of imported ones, in the order in which they run.
+    pub(super) fn commands(&self) -> Vec<Command> {
+        let mut commands = Vec::new();
+        for (task, import) in list_items(&self.root, "tasks").iter().zip(&self.imports) {
+            match import {
+                Some(file) => commands.extend(file.commands()),
+                None => commands.push(Command::of(task)),
+            }
+        }
+        commands
+    }
+}
+
+impl Command {
+    fn of(task: &Node) -> Self {
+        let args = list_items(task, "args").iter().map(node_text).collect();
+        Self { program: text_value(task, "cmd"), args, has_dir: !text_value(task, "dir").is_empty() }
+    }
+
+    pub(super) fn is_kinder(&self) -> bool {
+        self.program.rsplit('/').next() == Some("kinder")
+    }
+}
+
+fn refuse_merge_keys(node: &Node, problems: &mut Vec<Problem>) {
+    if let Value::List(items) = &node.value {
+        for item in items {
+            refuse_merge_keys(item, problems);
+        }
+    }
+    for entry in node.entries() {
+        if entry.key == "<<" {
+            let problem = Problem::at(entry.at, "version 2 has no merge keys");
+            problems.push(problem.help("write out the keys that it brings in, then migrate the file"));
+        }
+        refuse_merge_keys(&entry.node, problems);
+    }
+}
+
+/// The value of a key, which kinder accepts in upper and lower case.
+pub(super) fn value<'a>(map: &'a Node, key: &str) -> Option<&'a Node> {
+    map.entries().iter().find(|entry| entry.key.eq_ignore_ascii_case(key)).map(|entry| &entry.node)
+}
+
+/// The text of a key; empty if it is missing.
+pub(super) fn text_value(map: &Node, key: &str) -> String {
+    value(map, key).map(node_text).unwrap_or_default()
+}
+
+fn list_items<'a>(map: &'a Node, key: &str) -> &'a [Node] {
+    match value(map, key).map(|node| &node.value) {
+        Some(Value::List(items)) => items,
+        _ => &[],
+    }
+}
+
+fn node_text(node: &Node) -> String {
+    match &node.value {
+        Value::Scalar(scalar) => scalar_text(scalar),
+        Value::List(_) | Value::Map(_) => String::new(),
+    }
+}
+
+/// The text that kinder reads: an unquoted `yes` is `true`.
+pub(super) fn scalar_text(scalar: &Text) -> String {
+    if scalar.style == Style::Plain { yaml11_text(&scalar.text) } else { scalar.text.clone() }
+}

@@ -1,0 +1,158 @@
+//! Cuts a file into its keys, each with its lines and the comments above it, so that they can be put together in another order.
+
+use std::ops::Range;
+
+use super::comments::{column, comment_lines, comments_above, line_start, split_trailing_comments};
+use super::files::File;
+use crate::workflow::file::{Entry, Node, Value};
+
+/// How much of a file's text stays.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Layout {
+    /// Its lines and comments.
+    Kept,
+    /// Nothing: it is written from its tree. That also works for values that stand elsewhere, such as those of aliases.
+    Rewritten,
+}
+
+/// A key of a map with its value.
+pub(super) struct Field<'a> {
+    /// The text of the whole file.
+    pub(super) source: &'a str,
+    pub(super) entry: &'a Entry,
+    /// The comment lines above it.
+    pub(super) comments: Vec<String>,
+    /// From its key to the end of its last line.
+    pub(super) range: Range<usize>,
+    /// If not, it is written from the tree: its map is in braces, or the layout is [`Layout::Rewritten`].
+    pub(super) keeps_lines: bool,
+    layout: Layout,
+}
+
+/// An item of a list of maps.
+pub(super) struct Item<'a> {
+    pub(super) node: &'a Node,
+    /// The comment lines above it.
+    pub(super) comments: Vec<String>,
+    pub(super) fields: Vec<Field<'a>>,
+}
+
+#[derive(Default)]
+pub(super) struct List<'a> {
+    pub(super) items: Vec<Item<'a>>,
+    /// The comment lines below the last item.
+    pub(super) trailing_comments: Vec<String>,
+}
+
+/// The comment lines above a file's first key.
+pub(super) fn header_comments(file: &File) -> Vec<String> {
+    comments_above(&file.text, 0, first_byte(&file.root))
+}
+
+pub(super) fn top_fields(file: &File, layout: Layout) -> Vec<Field<'_>> {
+    map_fields(&file.text, &file.root, first_byte(&file.root)..file.text.len(), layout)
+}
+
+impl<'a> Field<'a> {
+    pub(super) fn has_key(&self, key: &str) -> bool {
+        self.entry.key.eq_ignore_ascii_case(key)
+    }
+
+    /// The comment after its key, if its value begins on another line.
+    pub(super) fn comment_after_key(&self) -> Option<String> {
+        let line = self.text_from(self.entry.at.end).lines().next()?;
+        let comment = line.trim_start_matches([':', ' ', '\t']).trim_end();
+        comment.starts_with('#').then(|| comment.to_owned())
+    }
+
+    /// The comment on the line of its scalar value.
+    pub(super) fn comment_after_value(&self) -> Option<String> {
+        comment_lines(self.text_from(self.entry.node.place.end).lines().take(1)).pop()
+    }
+
+    /// The comment lines below its key.
+    pub(super) fn inner_comments(&self) -> Vec<String> {
+        comment_lines(self.text_from(self.range.start).lines().skip(1))
+    }
+
+    /// The rest of its own lines.
+    fn text_from(&self, position: usize) -> &str {
+        if self.keeps_lines { self.source.get(position..self.range.end).unwrap_or_default() } else { "" }
+    }
+
+    /// The keys of its value, if that is a map.
+    pub(super) fn fields(&self) -> Vec<Field<'a>> {
+        map_fields(self.source, &self.entry.node, self.range.clone(), self.layout)
+    }
+
+    /// The items of its value, if that is a list.
+    pub(super) fn list(&self) -> List<'a> {
+        let Value::List(nodes) = &self.entry.node.value else { return List::default() };
+        let is_in_brackets = self.source[self.entry.node.place.start..].starts_with('[');
+        if self.layout == Layout::Kept && !is_in_brackets {
+            return block_list(self.source, nodes, self.range.clone());
+        }
+
+        let mut list = List::default();
+        for node in nodes {
+            let fields = map_fields(self.source, node, 0..0, Layout::Rewritten);
+            list.items.push(Item { node, comments: Vec::new(), fields });
+        }
+        list
+    }
+}
+
+/// The keys of a map that is written in `range`.
+fn map_fields<'a>(source: &'a str, map: &'a Node, range: Range<usize>, layout: Layout) -> Vec<Field<'a>> {
+    if layout == Layout::Rewritten || source[map.place.start..].starts_with('{') {
+        let field = |entry| Field { source, entry, comments: Vec::new(), range: 0..0, keeps_lines: false, layout };
+        return map.entries().iter().map(field).collect();
+    }
+
+    // entries that an alias has copied stand elsewhere
+    let mut entries: Vec<&Entry> = map.entries().iter().filter(|entry| entry.at.start < range.end).collect();
+    entries.sort_by_key(|entry| entry.at.start);
+
+    let mut fields = Vec::new();
+    let mut comments = comments_above(source, range.start, first_byte(map));
+    for (index, entry) in entries.iter().enumerate() {
+        let start = entry.at.start;
+        let (end, next_comments) = match entries.get(index + 1) {
+            Some(next) => split_trailing_comments(source, start..line_start(source, next.at.start).max(start), column(source, start)),
+            None => (range.end, Vec::new()),
+        };
+        fields.push(Field { source, entry, comments, range: start..end, keeps_lines: true, layout });
+        comments = next_comments;
+    }
+    fields
+}
+
+/// A list whose items begin with dashes, and that is written in `range`.
+fn block_list<'a>(source: &'a str, nodes: &'a [Node], range: Range<usize>) -> List<'a> {
+    let mut items = Vec::new();
+    let mut comments = nodes.first().map(|first| comments_above(source, range.start, first_byte(first))).unwrap_or_default();
+
+    for (index, node) in nodes.iter().enumerate() {
+        let (dash, start) = (dash_before(source, node), first_byte(node));
+        let next_item = nodes.get(index + 1).map_or(range.end, |next| line_start(source, dash_before(source, next)));
+        let (end, next_comments) = split_trailing_comments(source, start..next_item, column(source, dash));
+
+        // the first item has its other comment lines already
+        let max_lines = if index == 0 { 1 } else { usize::MAX };
+        comments.extend(comment_lines(source.get(dash + 1..start).unwrap_or_default().lines().take(max_lines)));
+
+        items.push(Item { node, comments, fields: map_fields(source, node, start..end, Layout::Kept) });
+        comments = next_comments;
+    }
+    List { items, trailing_comments: comments }
+}
+
+fn dash_before(source: &str, item: &Node) -> usize {
+    let start = first_byte(item);
+    source[..start].rfind('-').unwrap_or(start)
+}
+
+/// The first byte of a value; of a map, that of its first key.
+fn first_byte(node: &Node) -> usize {
+    node.entries().iter().map(|entry| entry.at.start).min().unwrap_or(node.place.start)
+}

@@ -1,0 +1,17 @@
+//! Writes a workflow of version 1 in version 2.
+//!
+//! The file keeps its text and comments where both versions read them alike, its imports are inlined, and kinder's commands become
+//! joinder's steps. The result is planned, and must mean what the file means.
+
+mod call;
+mod comments;
+mod convert;
+mod equivalence;
+mod files;
+mod layout;
+mod quote;
+mod steps;
+mod values;
+mod writer;
+
+pub use convert::{Migration, migrate};

@@ -1,0 +1,74 @@
+//! Writes values as YAML 1.2.
+
+use crate::workflow::file::{Plain, plain};
+
+/// A scalar that every reader of YAML takes for this text.
+pub(super) fn quoted(text: &str) -> String {
+    if needs_no_quotes(text) {
+        text.to_owned()
+    } else if text.chars().any(char::is_control) {
+        // a string of JSON is also one of YAML
+        serde_json::Value::from(text).to_string()
+    } else {
+        format!("'{}'", text.replace('\'', "''"))
+    }
+}
+
+fn needs_no_quotes(text: &str) -> bool {
+    let begins_plainly = text.starts_with(|c: char| c.is_ascii_alphanumeric() || "./_".contains(c));
+    let has_plain_characters = text.chars().all(|c| c.is_ascii_alphanumeric() || "./_-+@:=, ".contains(c));
+    let has_separator = text.ends_with([' ', ':']) || text.contains(": ") || text.contains(", ");
+    let is_text = plain(text) == Plain::Text && text.parse::<f64>().is_err();
+
+    begins_plainly && has_plain_characters && !has_separator && is_text
+}
+
+/// As [`quoted`], for a text between brackets or braces.
+pub(super) fn quoted_in_flow(text: &str) -> String {
+    if needs_no_quotes(text) && text.contains([',', ':']) { format!("'{text}'") } else { quoted(text) }
+}
+
+/// As [`quoted`], but `3` stays a number.
+pub(super) fn number_or_text(text: &str) -> String {
+    let is_number = (1..10).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
+    if is_number { text.to_owned() } else { quoted(text) }
+}
+
+/// A list of texts on one line.
+pub(super) fn flow_list(items: &[String]) -> String {
+    let items: Vec<String> = items.iter().map(|item| quoted_in_flow(item)).collect();
+    format!("[{}]", items.join(", "))
+}
+
+/// A template that expands to this text.
+pub(super) fn escape_templates(text: &str) -> String {
+    text.replace("{{", "{{ `{{` }}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_would_be_read_as_something_else_is_quoted() {
+        for (text, expected) in [
+            ("docker", "docker"),
+            ("/bin/bash", "/bin/bash"),
+            ("kindest/node:test", "kindest/node:test"),
+            ("yes", "'yes'"),
+            ("1.3", "'1.3'"),
+            ("", "''"),
+            ("@cp*", "'@cp*'"),
+            ("a: b", "'a: b'"),
+            ("it's", "'it''s'"),
+            ("two\nlines", "\"two\\nlines\""),
+            ("{{ .vars.x }}", "'{{ .vars.x }}'"),
+            ("# no comment", "'# no comment'"),
+            ("null", "'null'"),
+        ] {
+            assert_eq!(quoted(text), expected);
+        }
+        assert_eq!([number_or_text("3"), number_or_text("{{ .n }}")], ["3", "'{{ .n }}'"]);
+        assert_eq!(flow_list(&["a".into(), "b,c".into()]), "[a, 'b,c']");
+    }
+}
