@@ -1,0 +1,109 @@
+//! What the releases stored: events, ledgers, the folder of `qualify`.
+
+use std::fs;
+use std::path::Path;
+
+use joinder::event::Entry;
+use joinder::report::LedgerEntry;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::support::{FIRST, Folder, SECOND, lost_fields, parse_json, read_text};
+
+const LEDGERS: [&str; 2] = ["docs/results/rounds/2026-12-21-parallel.jsonl", "docs/results/rounds/2026-12-25-late-machines.jsonl"];
+
+/// Reads a record as `T`, and writes it again.
+fn assert_no_key_is_lost<T: Serialize + DeserializeOwned>(record: &str) {
+    let read: T = serde_json::from_str(record).unwrap_or_else(|error| panic!("{error}: {record}"));
+    let written = serde_json::to_value(read).expect("JSON");
+
+    // format 4 has another name for this key of format 3
+    let renamed = record.replace(r#""undecided":"#, r#""inconclusive":"#);
+    let lost = lost_fields(&parse_json(&renamed), &written);
+    assert!(lost.is_empty(), "{lost:?} of {record}");
+}
+
+fn warnings(stderr: &str) -> Vec<&str> {
+    stderr.lines().filter(|line| line.starts_with("warning:")).collect()
+}
+
+#[test]
+fn events_of_format_3_give_a_report() {
+    let folder = FIRST.unpack();
+    for (run, result, missing) in [("joined", "exit code 0", 855), ("failed", "exit code 100", 755)] {
+        let output = folder.joinder(&format!("report tests/data/{run}"), 0);
+
+        assert!(output.stderr.contains(result), "{output:?}");
+        // most samples were taken out of these records
+        assert_eq!(warnings(&output.stderr), [format!("warning: {missing} events are missing; the report is incomplete")]);
+        for file in ["report.html", "trace.json", "junit_runner.xml"] {
+            assert!(folder.path(&format!("tests/data/{run}/{file}")).is_file(), "{run}: {file}");
+        }
+    }
+}
+
+#[test]
+fn events_of_format_3_lose_no_key() {
+    /// Larger runs have only more of the same events.
+    const MAX_BYTES: u64 = 130_000;
+
+    let folder = FIRST.unpack();
+    let mut files = ["joined", "failed", "invariants"].map(|run| folder.path(&format!("tests/data/{run}/events.jsonl"))).to_vec();
+    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/runs")).expect("a folder").flatten() {
+        if entry.metadata().expect("a file").len() < MAX_BYTES {
+            files.push(entry.path());
+        }
+    }
+
+    for file in files {
+        read_text(&file).lines().for_each(assert_no_key_is_lost::<Entry>);
+    }
+}
+
+#[test]
+fn ledgers_lose_no_key() {
+    let folder = SECOND.unpack();
+    for ledger in LEDGERS.map(|name| folder.read(name)).into_iter().chain([SECOND.read("qualify/rounds.jsonl.gz")]) {
+        ledger.lines().for_each(assert_no_key_is_lost::<LedgerEntry>);
+    }
+}
+
+#[test]
+fn ledgers_are_counted_also_after_todays_program_has_appended_to_them() {
+    let folder = SECOND.unpack();
+    folder.write("new/passes.yaml", "version: 1\ntasks: [{cmd: 'true'}]");
+    folder.joinder(&format!("run new/passes.yaml --ledger {}", LEDGERS[0]), 0);
+
+    let output = folder.joinder(&format!("report --rounds {}", LEDGERS.join(" ")), 0);
+
+    assert_eq!(output.stderr, "");
+    assert!(output.stdout.contains("| join/parallel | v1.36.3 | 3.6.16 | 15 | 1 |"), "{output:?}");
+    assert!(output.stdout.contains("| new/passes |"), "{output:?}");
+    assert_eq!(output.stdout.matches("| join/late-machines ").count(), 12);
+}
+
+#[test]
+fn a_qualify_folder_gives_the_same_findings() {
+    let folder = Folder::new();
+    folder.write("qualify/rounds.jsonl", &SECOND.read("qualify/rounds.jsonl.gz"));
+
+    let output = folder.joinder("qualify v1.37.3 --against v1.36.3 --merge qualify/rounds.jsonl", 100);
+
+    assert_eq!(warnings(&output.stderr), [""; 0]);
+    let released_page = SECOND.read("qualify/qualify.md.gz");
+    for (heading, count) in [("New problems", 2), ("Fixed", 2), ("As expected", 33)] {
+        let released = tests_below(&released_page, heading);
+        assert_eq!(released.len(), count, "{heading}");
+        assert_eq!(tests_below(&output.stdout, heading), released, "{heading}");
+    }
+}
+
+/// The workflows in a section of the page of `qualify`, one for each case.
+fn tests_below<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
+    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap_or_default();
+    let commands = section.split("`joinder run ").skip(1);
+
+    let mut workflows: Vec<&str> = commands.filter_map(|command| command.split_whitespace().next()).collect();
+    workflows.sort_unstable();
+    workflows
+}

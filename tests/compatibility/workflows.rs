@@ -1,0 +1,122 @@
+//! The workflow files, the keys of workflows, the examples, and the inputs of the GitHub action.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::support::{Folder, RELEASES, SECOND, parse_json, read_text};
+
+#[test]
+fn every_released_workflow_has_the_same_cases_and_tasks() {
+    for release in RELEASES {
+        let listed = parse_json(&release.unpack().joinder("run workflows --list -o json", 0).stdout);
+        let cases = listed.as_array().expect("a list");
+        let released_cases: Vec<Value> = release.read("cases.jsonl.gz").lines().map(parse_json).collect();
+
+        assert_eq!(cases.len(), released_cases.len(), "{release:?}");
+        for (case, released) in cases.iter().zip(&released_cases) {
+            assert!(contains(case, released), "{release:?} has {released}\nand today {case}");
+        }
+    }
+}
+
+/// Has `new` all values of `old`? Objects may have more keys.
+fn contains(new: &Value, old: &Value) -> bool {
+    match (new, old) {
+        (Value::Object(new), Value::Object(old)) => old.iter().all(|(key, old)| new.get(key).is_some_and(|new| contains(new, old))),
+        (Value::Array(new), Value::Array(old)) => new.len() == old.len() && new.iter().zip(old).all(|(new, old)| contains(new, old)),
+        _ => new == old,
+    }
+}
+
+#[test]
+fn workflows_in_the_style_of_kinders_ci_are_planned() {
+    for release in RELEASES {
+        let folder = release.unpack();
+        folder.write("releases/ci/latest.txt", "v1.38.0-alpha.0+def");
+        folder.write("releases/ci/latest-1.36.txt", "v1.36.9-rc.0+abc");
+
+        for name in ["regular-1.36", "skew-1.36-on-latest"] {
+            folder.joinder(&format!("test workflow tests/data/kinder/workflows/{name}.yaml --dry-run"), 0);
+        }
+    }
+}
+
+#[test]
+fn every_released_example_runs_by_its_name() {
+    let folder = Folder::new();
+    for release in RELEASES {
+        let names = release.read("examples.txt");
+        assert!(names.lines().count() > 50);
+        folder.joinder(&format!("run --dry-run {names}"), 0);
+    }
+    folder.joinder("run faults/crash-all --var kubernetes=v1.36.3 --dry-run", 0);
+}
+
+#[test]
+fn every_released_key_and_word_of_a_workflow_is_in_the_schema() {
+    let today = schema_keys(&Folder::new().joinder("schema", 0).stdout);
+    for release in RELEASES {
+        let released = schema_keys(&release.unpack().read("schema/workflow.v2.json"));
+        assert!(released.len() > 1000, "only {} keys", released.len());
+
+        let lost: Vec<&String> = released.difference(&today).collect();
+        assert!(lost.is_empty(), "{release:?}: {lost:#?}");
+    }
+}
+
+/// All keys, as in `.tasks.join.order`, and their words, as in `.tasks.join.order="serial"`.
+fn schema_keys(schema: &str) -> BTreeSet<String> {
+    let root = parse_json(schema);
+    let mut walker = SchemaWalker { root: &root, open_references: Vec::new(), keys: BTreeSet::new() };
+    walker.walk(&root, "");
+    walker.keys
+}
+
+struct SchemaWalker<'a> {
+    root: &'a Value,
+    /// A group of tasks has tasks, so references form a circle.
+    open_references: Vec<&'a str>,
+    keys: BTreeSet<String>,
+}
+
+impl<'a> SchemaWalker<'a> {
+    fn walk(&mut self, schema: &'a Value, path: &str) {
+        if let Some(reference) = schema["$ref"].as_str().filter(|reference| !self.open_references.contains(reference)) {
+            self.open_references.push(reference);
+            self.walk(self.root.pointer(reference.trim_start_matches('#')).expect("a definition"), path);
+            self.open_references.pop();
+        }
+
+        let alternatives = ["anyOf", "oneOf", "allOf"].into_iter().filter_map(|key| schema[key].as_array()).flatten();
+        for inner in alternatives.chain(schema.get("items")).chain(schema.get("additionalProperties")) {
+            self.walk(inner, path);
+        }
+
+        for (key, inner) in schema["properties"].as_object().into_iter().flatten() {
+            let path = format!("{path}.{key}");
+            self.walk(inner, &path);
+            self.keys.insert(path);
+        }
+
+        for word in schema["enum"].as_array().into_iter().flatten().chain(schema.get("const")) {
+            self.keys.insert(format!("{path}={word}"));
+        }
+    }
+}
+
+#[test]
+fn the_action_keeps_its_inputs_and_requires_no_new_one() {
+    let inputs = |text: String| serde_saphyr::from_str::<Value>(&text).expect("YAML")["inputs"].as_object().cloned().expect("inputs");
+    let released = inputs(SECOND.unpack().read("action.yml"));
+    let today = inputs(read_text(&Path::new(env!("CARGO_MANIFEST_DIR")).join("action.yml")));
+
+    assert_eq!(released.len(), 3);
+    for (name, input) in &released {
+        assert_eq!(today.get(name).map(|input| &input["default"]), Some(&input["default"]), "{name}");
+    }
+    for (name, input) in &today {
+        assert_ne!(input["required"], true, "{name}");
+    }
+}
