@@ -29,7 +29,7 @@ pub(super) fn command(called: InvokedAs) -> Command {
 }
 
 /// Help that begins with the examples and has no blank lines between flags, also with `--help`.
-fn short(command: Command) -> Command {
+pub(super) fn short(command: Command) -> Command {
     let help = Arg::new("help").short('h').long("help").help("Print help").action(ArgAction::HelpShort);
     let template = "{about}{after-help}\n\n{usage-heading} {usage}\n\n{all-args}";
     command.disable_help_flag(true).arg(help).help_template(template).mut_subcommands(short)

@@ -15,7 +15,7 @@ use super::args::Output;
 use super::build::NodeImageArgs;
 use super::commands::{Build, Cli, Command, Get};
 use super::migrate::MigrateArgs;
-use super::{InvokedAs, pflag, runs};
+use super::{InvokedAs, manual, pflag, runs};
 use crate::engine::image::{Origin, Source};
 
 const MIGRATE: &str = "migrate";
@@ -65,7 +65,7 @@ fn add_old_spellings(grammar: clap::Command) -> clap::Command {
     let migrate = MigrateArgs::augment_args(clap::Command::new(MIGRATE)).hide(true);
 
     grammar
-        .subcommand(migrate)
+        .subcommand(manual::short(migrate))
         .mut_subcommand("report", add_compare)
         .mut_subcommand("watch", add_cluster_name)
         .mut_subcommand("advise", add_cluster_name)
