@@ -1,7 +1,10 @@
 //! The fields of `-o json`. Those of 3386907 include all that 65aaddb has. `workflows.rs` covers `run --list`.
 
-use serde_json::Value;
+use joinder::kubeadm::predict::{Advice, Answer, Finding};
+use joinder::report::{Board, Member, Row, Slot, Use};
+use serde_json::{Value, json};
 
+use super::mock_engine;
 use super::support::{FIRST, Folder, SECOND, lost_fields, parse_json};
 
 /// Compares with what 3386907 printed.
@@ -27,4 +30,65 @@ fn commands_without_an_engine_keep_their_fields() {
     assert_output_keeps_fields(&folder, "get-runs", "get artifacts tests/data", 0);
     assert_output_keeps_fields(&folder, "get-workflows", "get workflows", 0);
     assert_output_keeps_fields(&folder, "doctor", "doctor", 4);
+}
+
+#[test]
+fn a_cluster_of_3386907_is_listed_with_the_same_fields() {
+    let folder = Folder::new();
+    mock_engine::start(&folder);
+
+    assert_output_keeps_fields(&folder, "version", "version", 0);
+    assert_output_keeps_fields(&folder, "get-clusters", "get clusters", 0);
+    assert_output_keeps_fields(&folder, "get-nodes", "get nodes --name demo", 0);
+    assert_eq!(folder.joinder("get nodes --name demo", 0).stdout, "demo-control-plane-1\ndemo-lb\n");
+}
+
+/// `watch` needs running nodes, so this checks the type that it prints. `scripts/verify-compatibility` runs the command.
+#[test]
+fn watch_keeps_its_fields() {
+    let member = Member {
+        id: "1".into(),
+        name: "cp-1".into(),
+        learner: false,
+        started: true,
+        leads: true,
+        answers: true,
+        index: Some(1),
+        lag: Some(0),
+        in_sync: Some(100.0),
+        db_size: Some(1),
+        version: "3.6.16".into(),
+    };
+    let usage = |component: &str| (component.to_owned(), Use { cores: Some(0.5), rss: 1, working_set: 1 });
+    let used = ["etcd", "kube-apiserver", "kubelet", "node"].map(usage).into();
+    let row = Row { node: "cp-1".into(), role: "control-plane".into(), state: "running".into(), why: None, member: Some(member), used };
+    let board = Board {
+        at: jiff::Timestamp::UNIX_EPOCH,
+        cluster: "demo".into(),
+        kubernetes: "v1.36.3".into(),
+        voters: 1,
+        learners: 1,
+        leader: Some("cp-1".into()),
+        term: Some(2),
+        slot: Some(Slot { holder: "cp-2".into(), started: true, seen_ms: 7 }),
+        alarms: Vec::new(),
+        clusters: vec!["1".into()],
+        nodes: vec![row],
+        strangers: Vec::new(),
+    };
+
+    let printed = json!(board);
+
+    assert_keeps_fields("watch", &printed);
+    // the recorded cluster had no learner
+    assert_eq!(lost_fields(&json!({"holder": "cp-2", "started": true, "seen_ms": 7}), &printed["slot"]), [""; 0]);
+}
+
+/// As for `watch`.
+#[test]
+fn advise_keeps_its_fields_and_answers() {
+    let rule = Finding { rule: "quorum", answer: Answer::Yes, saw: String::new(), remedy: None, source: String::new() };
+
+    assert_keeps_fields("advise", &json!(Advice { answer: Answer::Yes, rules: vec![rule] }));
+    assert_eq!(json!([Answer::Yes, Answer::No, Answer::CannotTell]), json!(["yes", "no", "cannot-tell"]));
 }

@@ -5,6 +5,7 @@
 mod command_lines;
 mod exit_codes;
 mod json_output;
+mod mock_engine;
 mod old_spellings;
 mod records;
 mod support;

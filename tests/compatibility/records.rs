@@ -1,8 +1,9 @@
-//! What the releases stored: events, ledgers, the folder of `qualify`.
+//! What the releases stored: events, ledgers, the folder of `qualify`, a saved cluster.
 
 use std::fs;
 use std::path::Path;
 
+use joinder::cluster::Saved;
 use joinder::event::Entry;
 use joinder::report::LedgerEntry;
 use serde::Serialize;
@@ -10,6 +11,8 @@ use serde::de::DeserializeOwned;
 
 use super::support::{FIRST, Folder, SECOND, lost_fields, parse_json, read_text};
 
+/// Runs of 3386907, in format 4: a join with a fault, and etcd without Kubernetes.
+const RUNS: [&str; 2] = ["runs/etcd-killed.jsonl.gz", "runs/etcd-grow.jsonl.gz"];
 const LEDGERS: [&str; 2] = ["docs/results/rounds/2026-12-21-parallel.jsonl", "docs/results/rounds/2026-12-25-late-machines.jsonl"];
 
 /// Reads a record as `T`, and writes it again.
@@ -61,6 +64,29 @@ fn events_of_format_3_lose_no_key() {
 }
 
 #[test]
+fn events_of_format_4_give_a_report_and_the_same_verdicts() {
+    for (run, result) in RUNS.into_iter().zip(["tasks 3 passed; verdicts 3 passed", "tasks 9 passed; verdicts 9 passed"]) {
+        let folder = Folder::new();
+        folder.write("run/events.jsonl", &SECOND.read(run));
+
+        let output = folder.joinder("report run", 0);
+
+        assert_eq!(warnings(&output.stderr), [""; 0], "{run}");
+        assert!(output.stderr.contains(result), "{run}: {output:?}");
+        assert_eq!(output.stdout, "run/report.html\n");
+    }
+}
+
+#[test]
+fn events_of_format_4_lose_no_key() {
+    for run in RUNS {
+        let events = SECOND.read(run);
+        assert_eq!(parse_json(events.lines().next().expect("an event"))["format"], 4);
+        events.lines().for_each(assert_no_key_is_lost::<Entry>);
+    }
+}
+
+#[test]
 fn ledgers_lose_no_key() {
     let folder = SECOND.unpack();
     for ledger in LEDGERS.map(|name| folder.read(name)).into_iter().chain([SECOND.read("qualify/rounds.jsonl.gz")]) {
@@ -106,4 +132,19 @@ fn tests_below<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
     let mut workflows: Vec<&str> = commands.filter_map(|command| command.split_whitespace().next()).collect();
     workflows.sort_unstable();
     workflows
+}
+
+#[test]
+fn a_saved_cluster_is_read_and_loses_no_key() {
+    let description = SECOND.read("saved/cluster.json");
+    assert_no_key_is_lost::<Saved>(&description);
+
+    // only the size of a node's file is checked before the node starts
+    let folder = Folder::new();
+    let size = parse_json(&description)["nodes"][0]["bytes"].as_u64().expect("a size");
+    folder.write("saved/cluster.json", &description);
+    fs::File::create(folder.path("saved/node-1.tar")).and_then(|file| file.set_len(size)).expect("created");
+
+    let output = folder.joinder("fork saved", 4);
+    assert!(output.stderr.contains("cannot reach the container engine"), "{output:?}");
 }
