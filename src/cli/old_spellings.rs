@@ -22,35 +22,21 @@ const MIGRATE: &str = "migrate";
 const COMPARE: &str = "compare";
 const CLUSTER_NAME: &str = "cluster_name";
 
-/// Applies the old spellings to `words`. `current` is what `grammar` has made of them.
-pub(super) fn fall_back(
-    current: Result<Cli, clap::Error>,
-    grammar: clap::Command,
-    words: &[OsString],
-    called: InvokedAs,
-) -> Result<Cli, clap::Error> {
+/// Applies the old spellings to `words`. `current` is what today's grammar has made of them.
+pub(super) fn fall_back(current: Result<Cli, clap::Error>, words: &[OsString], called: InvokedAs) -> Result<Cli, clap::Error> {
     if current.as_ref().is_err_and(is_help_or_version) {
         return current;
     }
 
-    let mut grammar = add_old_spellings(grammar);
-    // only at the end: `create cluster --version v1.36` must not succeed without creating anything
-    if words.last().is_some_and(|word| word == "--version" || word == "-V") {
-        grammar = grammar.mut_subcommands(add_version_flag);
-    }
-
     // in kinder, `get artifacts` has always meant the files of a release
     if !called.is_kinder()
-        && let Some(cli) = parse_as_get_runs(&grammar, words)
+        && let Some(cli) = parse_as_get_runs(words)
         && (current.is_err() || names_folder_of_runs(&cli))
     {
         return Ok(cli);
     }
 
-    let mut cli = match current {
-        Ok(cli) => cli,
-        Err(_) => parse_old(grammar, words)?,
-    };
+    let mut cli = current.or_else(|_| parse_old(words, called))?;
     if let Command::Build(Build::NodeImage(args)) = &mut cli.command {
         read_etcd_as_source(args);
     }
@@ -112,8 +98,8 @@ fn accept_wide(arg: Arg) -> Arg {
 
 /// `--version` after a command, and after all below it.
 fn add_version_flag(command: clap::Command) -> clap::Command {
-    // its `--version` is etcd's
-    if command.get_name() == "etcd-image" {
+    // there it is meant for etcd, or for the program in the node
+    if ["etcd-image", "exec"].contains(&command.get_name()) {
         return command;
     }
     let flag = Arg::new("version").short('V').long("version").action(ArgAction::Version).hide(true);
@@ -122,7 +108,13 @@ fn add_version_flag(command: clap::Command) -> clap::Command {
 }
 
 /// Parses by a grammar that has the old spellings.
-fn parse_old(grammar: clap::Command, words: &[OsString]) -> Result<Cli, clap::Error> {
+fn parse_old(words: &[OsString], called: InvokedAs) -> Result<Cli, clap::Error> {
+    let mut grammar = add_old_spellings(manual::command(called));
+    // only at the end: `create cluster --version v1.36` must not succeed without creating anything
+    if words.last().is_some_and(|word| word == "--version" || word == "-V") {
+        grammar = grammar.mut_subcommands(add_version_flag);
+    }
+
     let matches = pflag::matches(grammar, words)?;
     if let Some(migrate) = matches.subcommand_matches(MIGRATE) {
         let command = Command::Migrate(MigrateArgs::from_arg_matches(migrate)?);
@@ -152,12 +144,12 @@ fn apply_old_arguments(command: &mut Command, arguments: &ArgMatches) {
 }
 
 /// `get artifacts …` as `get runs …`, if its arguments fit.
-fn parse_as_get_runs(grammar: &clap::Command, words: &[OsString]) -> Option<Cli> {
+fn parse_as_get_runs(words: &[OsString]) -> Option<Cli> {
     let index = words.windows(2).position(|pair| pair == ["get", "artifacts"])?;
     let mut renamed = words.to_vec();
     renamed[index + 1] = "runs".into();
 
-    let cli = parse_old(grammar.clone(), &renamed).ok()?;
+    let cli = parse_old(&renamed, InvokedAs::Joinder).ok()?;
     matches!(cli.command, Command::Get(Get::Runs { .. })).then_some(cli)
 }
 

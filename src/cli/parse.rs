@@ -13,8 +13,7 @@ use super::{InvokedAs, manual, old_spellings, pflag};
 /// What is wrong with it, or the help or version that it asks for.
 pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let called = InvokedAs::of(words.first().map(OsString::as_os_str).unwrap_or_default());
-    let grammar = manual::command(called);
 
-    let current = pflag::matches(grammar.clone(), words).and_then(|matches| Cli::from_arg_matches(&matches));
-    old_spellings::fall_back(current, grammar, words, called)
+    let current = pflag::matches(manual::command(called), words).and_then(|matches| Cli::from_arg_matches(&matches));
+    old_spellings::fall_back(current, words, called)
 }

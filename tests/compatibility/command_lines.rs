@@ -1,10 +1,11 @@
 //! Every command and flag of the releases, under the names `joinder` and `kinder`.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 
 use clap::error::ErrorKind;
 
-use super::support::{FIRST, Release, SECOND, split_words};
+use super::support::{RELEASES, split_words};
 
 /// What a command line means, as text. `Err` if it is refused.
 pub(crate) fn meaning(line: &str) -> Result<String, clap::Error> {
@@ -38,9 +39,13 @@ fn expand_block(block: &str) -> Vec<String> {
     expanded
 }
 
-fn assert_all_accepted(release: Release) {
-    let lines: Vec<String> = release.read("command-lines.txt").split("\n\n").flat_map(expand_block).collect();
-    assert!(lines.len() > 900, "only {} lines", lines.len());
+#[test]
+fn every_released_command_line_is_accepted() {
+    let mut lines = BTreeSet::new();
+    for release in RELEASES {
+        lines.extend(release.read("command-lines.txt").split("\n\n").flat_map(expand_block));
+    }
+    assert!(lines.len() > 1000, "only {} lines", lines.len());
 
     let mut refused = Vec::new();
     for line in lines {
@@ -49,16 +54,6 @@ fn assert_all_accepted(release: Release) {
         }
     }
     assert!(refused.is_empty(), "{}", refused.join("\n"));
-}
-
-#[test]
-fn the_command_lines_of_65aaddb_are_accepted() {
-    assert_all_accepted(FIRST);
-}
-
-#[test]
-fn the_command_lines_of_3386907_are_accepted() {
-    assert_all_accepted(SECOND);
 }
 
 #[test]

@@ -41,6 +41,7 @@ fn what_no_release_accepted_is_refused() {
 fn version_after_a_command_never_swallows_a_value() {
     assert!(meaning("joinder create cluster --version").is_ok_and(|text| text.contains(env!("CARGO_PKG_VERSION"))));
     assert!(meaning("joinder create cluster --version v1.36").is_err());
+    assert!(meaning("kinder exec cp1 kubeadm --version").is_err());
     assert_same_meaning("joinder exec cp1 kubeadm --version", "joinder exec cp1 -- kubeadm --version");
 }
 
