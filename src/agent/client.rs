@@ -24,6 +24,9 @@ const LONGEST: usize = 64 << 20;
 /// How much of its standard error is kept.
 const LAST: usize = 16 << 10;
 
+/// The beginning of each request and reply, up to the id of its call.
+const ID_PREFIX: &str = r#"{"id":"#;
+
 /// If an agent cannot be written to, how long to wait for its error output.
 const LAST_WORDS: Duration = Duration::from_secs(1);
 
@@ -63,12 +66,16 @@ struct Inner {
     open: HashMap<u64, mpsc::UnboundedSender<CallResult>>,
     /// Why the connection has ended; the first reason is kept.
     lost: Option<String>,
+    /// Why the last line that belongs to no call could not be read.
+    stray_line: Option<String>,
 }
 
 /// Ends all open calls: no more replies can come.
 fn lose(calls: &Calls, said: &str) {
     let mut inner = lock(calls);
-    inner.lost.get_or_insert_with(|| said.trim().to_owned());
+    let reasons = [said.trim().to_owned()].into_iter().chain(inner.stray_line.take());
+    let reasons: Vec<String> = reasons.filter(|reason| !reason.is_empty()).collect();
+    inner.lost.get_or_insert_with(|| reasons.join("; "));
     inner.open.clear();
 }
 
@@ -165,22 +172,51 @@ impl Agent {
 fn apply(bytes: &[u8], line: &mut Vec<u8>, calls: &Calls) {
     for byte in bytes {
         if *byte != b'\n' {
-            // a line that is too long is no longer valid JSON, and is skipped with the rest of it
+            // a line that is too long is no longer valid JSON, so its call fails
             if line.len() < LONGEST {
                 line.push(*byte);
             }
             continue;
         }
-        if let Ok(Reply { id, said }) = serde_json::from_slice::<Reply>(line) {
-            let mut inner = lock(calls);
-            let last = said.is_last();
-            let gone = inner.open.get(&id).is_some_and(|to| to.send(said).is_err());
-            if last || gone {
-                inner.open.remove(&id);
-            }
+        match serde_json::from_slice::<Reply>(line) {
+            Ok(reply) => deliver(reply, calls),
+            Err(error) => report_unreadable(line, &error, calls),
         }
         line.clear();
     }
+}
+
+/// Passes a reply to its caller.
+fn deliver(Reply { mut id, said: result }: Reply, calls: &Calls) {
+    // An agent that cannot read a request replies with the id 0, and quotes the request.
+    if let (0, CallResult::Failed { why }) = (id, &result) {
+        id = find_call_id(why).unwrap_or(id);
+    }
+
+    let mut inner = lock(calls);
+    let is_last = result.is_last();
+    let is_abandoned = inner.open.get(&id).is_some_and(|caller| caller.send(result).is_err());
+    if is_last || is_abandoned {
+        inner.open.remove(&id);
+    }
+}
+
+/// Fails the call that the line belongs to. The call stays open, so that it is cancelled when its caller gives up.
+fn report_unreadable(line: &[u8], error: &serde_json::Error, calls: &Calls) {
+    let why = format!("cannot read a reply of the agent: {error}");
+    let id = find_call_id(&String::from_utf8_lossy(line));
+
+    let mut inner = lock(calls);
+    match id.and_then(|id| inner.open.get(&id)) {
+        Some(caller) => drop(caller.send(CallResult::Failed { why })),
+        None => inner.stray_line = Some(why),
+    }
+}
+
+/// The id of the first request or reply in a text, which need not be valid JSON.
+fn find_call_id(text: &str) -> Option<u64> {
+    let (_, rest) = text.split_once(ID_PREFIX)?;
+    rest.trim_start().split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
 /// The replies to one call. Dropping it cancels the call.
@@ -362,5 +398,45 @@ mod tests {
         let id = far.request().await.id;
         drop(going);
         assert!(matches!(far.request().await.call, Call::Cancel { of } if of == id), "the one that had ended is not cancelled");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_unreadable_reply_fails_its_call_and_no_other() {
+        for line in [r#"{"id":1,"said":{"say":"from-the-future"}}"#, r#"noise {"id":1,"said":{"sa"#] {
+            let (agent, mut far) = connect();
+            let (mut broken, mut other) = (agent.call(run()), agent.call(run()));
+            far.output.send(Ok((Pipe::Out, Bytes::from(format!("{line}\n"))))).expect("sent");
+            far.reply(2, CallResult::Done);
+
+            let error = timeout(LIMIT, broken.next()).await.expect("it does not wait").expect_err("it fails");
+            assert!(error.to_string().starts_with("cp-1: cannot read a reply of the agent: "), "{error}");
+            assert!(matches!(other.next().await, Ok(CallResult::Done)));
+
+            drop(broken);
+            let requests = [far.request().await, far.request().await, far.request().await];
+            assert!(matches!(requests[2].call, Call::Cancel { of: 1 }), "the process must not run on");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_request_that_the_agent_cannot_read_fails_its_call() {
+        let (agent, mut far) = connect();
+        let mut replies = agent.call(run());
+        let request = far.requests.next_line().await.expect("read").expect("a request");
+        far.reply(0, CallResult::Failed { why: format!("not a request: unknown variant: {request}") });
+
+        let error = timeout(LIMIT, replies.next()).await.expect("it does not wait").expect_err("it fails");
+        assert!(error.to_string().starts_with("cp-1: not a request: unknown variant"), "{error}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_line_of_no_call_is_reported_when_the_connection_ends() {
+        let (agent, far) = connect();
+        let mut replies = agent.call(run());
+        far.output.send(Ok((Pipe::Out, Bytes::from_static(b"exec failed\n")))).expect("sent");
+        drop(far);
+
+        let error = replies.next().await.expect_err("it is lost");
+        assert!(error.to_string().starts_with("lost the agent in cp-1: cannot read a reply"), "{error}");
     }
 }

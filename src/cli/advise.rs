@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::args::WatchOutput;
-use super::{ATTACH, Ended, Exit, Signals, show};
+use super::{ATTACH, Ended, EnvironmentError, Exit, Signals, show};
 use crate::cluster;
 use crate::cluster::node::Role;
 use crate::cluster::observe::Observer;
@@ -45,7 +45,8 @@ async fn sample(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>>
     let (runtime, _) = signals.engine().await?;
     let cluster = cluster::attach(&runtime, name, ATTACH).await?;
     if cluster.is_etcd_alone() {
-        anyhow::bail!("cluster {name:?} runs only etcd, so no control plane can join it; `joinder watch --name {name}` shows its members");
+        let hint = format!("`joinder watch --name {name}` shows its members");
+        anyhow::bail!(EnvironmentError(format!("cluster {name:?} runs only etcd, so no control plane can join it; {hint}")));
     }
     let absent: Vec<_> = cluster.absent.iter().filter(|node| node.role == Role::ControlPlane).cloned().collect();
     let observer = Observer::start(&cluster.nodes, &Bus::new());

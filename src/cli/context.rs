@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::{Exit, Failure, diag};
+use super::{EnvironmentError, Exit, Failure, diag};
 use crate::engine::deadline::{Deadline, SHORT, limited};
 use crate::engine::docker::DockerEngine;
 use crate::engine::{Engine, Runtime, RuntimeError};
@@ -63,17 +63,27 @@ impl Signals {
         Ok(self.end(self.engine().await)?.0)
     }
 
-    /// Sets the exit code of a failure to the signal's if one arrived.
+    /// Sets the exit code of a failure to the signal's if one arrived. After an abort, its reason is the only result.
     pub(super) fn end<T, E: Into<Failure>>(&self, done: Result<T, E>) -> Result<T, Failure> {
-        done.map_err(|e| {
-            let Failure(exit, text) = e.into();
-            Failure(self.or(exit), text)
-        })
+        let done = match self.stop.abort.reason() {
+            Some(reason) => Err(EnvironmentError(reason.to_owned()).into()),
+            None => done.map_err(Into::into),
+        };
+        done.map_err(|Failure(exit, text)| Failure(self.or(exit), text))
     }
 
-    /// The signal's exit code if one arrived, else `exit`.
+    /// Whether the command was stopped because its environment is unusable.
+    pub(super) fn is_aborted(&self) -> bool {
+        self.stop.abort.reason().is_some()
+    }
+
+    /// The signal's exit code if one arrived, else that of an abort, else `exit`.
     pub(super) fn or(&self, exit: Exit) -> Exit {
-        self.caught().map_or(exit, Exit::Signal)
+        match self.caught() {
+            Some(signal) => Exit::Signal(signal),
+            None if self.is_aborted() => Exit::BadEnvironment,
+            None => exit,
+        }
     }
 
     /// The first signal.

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context, anyhow, bail};
 
 use super::exec::{beside, select};
-use super::{ATTACH, Ended, Exit, Signals, diag};
+use super::{ATTACH, Ended, EnvironmentError, Exit, Signals, UsageError, diag};
 use crate::cluster;
 use crate::cluster::node::{self, NodeError};
 
@@ -65,12 +65,12 @@ async fn run(name: &str, Transfer { is_out, here, nodes: wanted, path }: Transfe
     if container.is_none() {
         let (selected, absent) = select(&cluster::attach(&runtime, name, ATTACH).await?, wanted).await?;
         if let Some(absent) = absent.first() {
-            bail!("{absent}");
+            bail!(EnvironmentError(absent.to_string()));
         }
         nodes = selected;
     }
     if is_out && nodes.len() > 1 {
-        bail!("{wanted} matches {} nodes; name one to copy from", nodes.len());
+        bail!(UsageError(format!("{wanted} matches {} nodes; name one to copy from", nodes.len())));
     }
     let copy = async {
         // it runs no agent, so the engine copies

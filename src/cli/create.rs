@@ -189,11 +189,11 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
     case::warn(&world, &about);
     // Keep the cluster on success; after a failure remove it unless --retain is set.
     let mut result = runner::run(plan, &mut world, &signals.stop, true).await;
-    let failed = result.failed.is_some() || signals.caught().is_some();
-    if failed && !args.nodes.retain {
+    let failed = result.failed.is_some() || signals.stop.soft.is_cancelled();
+    if failed && (!args.nodes.retain || signals.is_aborted()) {
         result.left = runner::clean_up(&mut world, &signals.stop).await.is_err();
     }
-    let exit = Exit::of(&result, signals.caught());
+    let exit = signals.or(Exit::of(&result, signals.caught()));
     events.publish(Event::RunFinished { exit: exit.code(), took: Stamp::now().since(began) });
     events.close();
     reporter.join_all().await;

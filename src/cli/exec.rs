@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::args::ExecArgs;
-use super::{ATTACH, Ended, Exit, InvokedAs, Signals, diag, show, terminal};
+use super::{ATTACH, Ended, EnvironmentError, Exit, InvokedAs, OutputError, Signals, UsageError, diag, show, terminal};
 use crate::agent::{AgentError, Output, Pipe};
 use crate::cluster::node::Node;
 use crate::cluster::{self, Absent, Cluster, Found};
@@ -17,7 +17,7 @@ pub(super) async fn exec(args: &ExecArgs, called: InvokedAs) -> Ended {
     let signals = Signals::listen();
     match run(args, called, &signals).await {
         // The reader is gone (`| head -1`), so nothing is left to report.
-        Err(e) if e.downcast_ref::<std::io::Error>().is_some_and(|e| e.kind() == std::io::ErrorKind::BrokenPipe) => Ok(Exit::Unexpected),
+        Err(e) if e.downcast_ref::<OutputError>().is_some_and(|e| e.0.kind() == std::io::ErrorKind::BrokenPipe) => Ok(Exit::Unexpected),
         ended => Ok(signals.or(signals.end(ended)?)),
     }
 }
@@ -36,8 +36,8 @@ async fn run(args: &ExecArgs, called: InvokedAs, signals: &Signals) -> anyhow::R
     if args.interactive {
         return match (&nodes[..], &absent[..]) {
             ([node], []) => Ok(Exit::Remote(terminal::connect(&node.name, args, node.env(), stop).await?)),
-            ([], [node]) => anyhow::bail!("{node}"),
-            _ => anyhow::bail!("{:?} is several nodes; -i needs a single one, such as cp1", args.node),
+            ([], [node]) => anyhow::bail!(EnvironmentError(node.to_string())),
+            _ => anyhow::bail!(UsageError(format!("{:?} is several nodes; -i needs a single one, such as cp1", args.node))),
         };
     }
     for node in &absent {
@@ -65,7 +65,7 @@ pub(super) fn beside(found: &Found, wanted: &str) -> anyhow::Result<Option<Strin
         "@etcd" => (&found.external_etcd, "external etcd"),
         _ => return Ok(None),
     };
-    let Some(container) = container else { anyhow::bail!("cluster {:?} has no {what}", found.name) };
+    let Some(container) = container else { anyhow::bail!(EnvironmentError(format!("cluster {:?} has no {what}", found.name))) };
     Ok(Some(container.name.clone()))
 }
 
@@ -87,7 +87,7 @@ async fn follow(node: &Node, command: &[String], stop: &Stop) -> anyhow::Result<
         match output {
             Ok(Output::Line { pipe, text, more, .. }) => {
                 let end = if more { "" } else { "\n" };
-                show::forward(pipe == Pipe::Err, format!("{text}{end}").as_bytes())?;
+                show::forward(pipe == Pipe::Err, format!("{text}{end}").as_bytes()).map_err(OutputError)?;
             }
             // The shell's message for a program that was ended by a signal.
             Ok(Output::Exited { code, signal }) => {
@@ -125,7 +125,11 @@ pub(super) async fn select(cluster: &Cluster, wanted: &str) -> anyhow::Result<(V
     let absent: Vec<_> = cluster.absent.iter().filter(|node| meant(&node.name, node.role, node.index)).cloned().collect();
     if nodes.is_empty() && absent.is_empty() {
         let names: Vec<&str> = cluster.nodes.iter().map(|n| n.name.as_str()).collect();
-        anyhow::bail!("no running node {wanted:?} in cluster {:?}; there are: {}", cluster.name, names.join(" "));
+        anyhow::bail!(EnvironmentError(format!(
+            "no running node {wanted:?} in cluster {:?}; there are: {}",
+            cluster.name,
+            names.join(" ")
+        )));
     }
     Ok((nodes, absent))
 }
@@ -139,7 +143,7 @@ fn pick(word: &str) -> anyhow::Result<Pick> {
         Some(_) => &lower,
         None => word,
     };
-    known.parse().map_err(|why: String| anyhow::anyhow!(why.replace("\nhelp: ", ": ")))
+    known.parse().map_err(|why: String| UsageError(why.replace("\nhelp: ", ": ")).into())
 }
 
 #[cfg(test)]

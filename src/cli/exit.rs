@@ -1,9 +1,18 @@
 //! Exit codes, as documented in `docs/exit-codes.md`.
 
+use std::error::Error;
+use std::io;
 use std::process::ExitCode;
 
+use crate::agent::AgentError;
+use crate::cluster::node::NodeError;
+use crate::cluster::{CreateError, ForkError, InventoryError, KubeconfigError, SelectError};
+use crate::engine::RuntimeError;
+use crate::engine::image::ImageError;
+use crate::report::RebuildError;
 use crate::runner::CaseResult;
 use crate::sys::signal::Caught;
+use crate::sys::wait::WaitError;
 
 /// The result of a command. The order of the variants is the order of precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,8 +48,48 @@ pub(super) type Ended = Result<Exit, Failure>;
 
 impl<E: Into<anyhow::Error>> From<E> for Failure {
     fn from(error: E) -> Self {
-        Exit::BadEnvironment.because(error)
+        let error = error.into();
+        classify(&error).because(error)
     }
+}
+
+/// The machine, the engine or the cluster is not as the command needs it. For cases without an error type of their own.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct EnvironmentError(pub(super) String);
+
+/// The command line asks for something that cannot be done.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct UsageError(pub(super) String);
+
+/// Standard output or standard error cannot be written.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot pass on the command's output")]
+pub(super) struct OutputError(#[source] pub(super) io::Error);
+
+/// The exit code of an error, by its type and those of its causes. An error that is not classified here is unexpected.
+fn classify(error: &anyhow::Error) -> Exit {
+    if error.is::<UsageError>() {
+        Exit::BadCommandLine
+    } else if error.is::<OutputError>() {
+        Exit::Unexpected
+    } else if error.is::<EnvironmentError>() || error.chain().any(is_from_environment) {
+        Exit::BadEnvironment
+    } else {
+        Exit::Unexpected
+    }
+}
+
+/// Whether the operating system, the engine, an image, a cluster or a stored run has caused the error.
+fn is_from_environment(error: &(dyn Error + 'static)) -> bool {
+    let is_from_system = error.is::<io::Error>() || error.is::<nix::Error>() || error.is::<WaitError>() || error.is::<RebuildError>();
+    let is_from_engine = error.is::<RuntimeError>() || error.is::<ImageError>();
+    let is_from_node = error.is::<NodeError>() || error.is::<AgentError>() || error.is::<SelectError>();
+    let is_from_cluster =
+        error.is::<InventoryError>() || error.is::<CreateError>() || error.is::<ForkError>() || error.is::<KubeconfigError>();
+
+    is_from_system || is_from_engine || is_from_node || is_from_cluster
 }
 
 impl Exit {
@@ -136,6 +185,27 @@ mod tests {
             (result(false, false, false), Some(Caught::Terminate), 143),
         ] {
             assert_eq!(Exit::of(&result, caught).code(), code, "{result:?} {caught:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_classified_error_blames_the_user_or_the_environment() {
+        let denied = || io::Error::from(io::ErrorKind::PermissionDenied);
+        let not_json = serde_json::from_str::<u8>("x").expect_err("it is no number");
+
+        let cases: [(anyhow::Error, u8); 8] = [
+            (anyhow::anyhow!("nobody has thought of this"), 1),
+            (anyhow::Error::new(not_json).context("cannot convert it"), 1),
+            (OutputError(denied()).into(), 1),
+            (UsageError("two nodes".into()).into(), 2),
+            (anyhow::Error::new(denied()).context(UsageError("no terminal".into())), 2),
+            (anyhow::Error::new(denied()).context("cannot create the folder"), 4),
+            (InventoryError::NoSuch { name: "a".into(), others: Vec::new() }.into(), 4),
+            (anyhow::anyhow!("no map").context(EnvironmentError("no kubeconfig".into())).context("cannot export"), 4),
+        ];
+        for (error, code) in cases {
+            let Failure(exit, text) = error.into();
+            assert_eq!(exit.code(), code, "{text}");
         }
     }
 }

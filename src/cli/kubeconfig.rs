@@ -7,11 +7,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use super::{ATTACH, Ended, Exit, InvokedAs, diag, engine};
+use super::{ATTACH, Ended, EnvironmentError, Exit, InvokedAs, diag, engine};
 use crate::cluster;
 use crate::sys::env;
 use crate::sys::file::{replaceable, write_atomic};
@@ -24,7 +24,7 @@ const LOCK: Duration = Duration::from_secs(3);
 pub(super) async fn export(name: &str, file: Option<&Path>, internal: bool, called: InvokedAs) -> Ended {
     let entry = called.context(name);
     let own = cluster::attach(&engine().await?, name, ATTACH).await?.kubeconfig(internal).await?;
-    let own = parse(&own).context("cannot parse kubeadm's kubeconfig")?;
+    let own = parse(&own).context(EnvironmentError("cannot parse kubeadm's kubeconfig".into()))?;
     let path = to_merge_into(&paths(file)?);
     change(&path, |there| merge(there, &own, &entry).map(Some)).await?;
     diag::say(&format!("context {entry} was added to {} and is now the current one", path.display()));
@@ -48,7 +48,7 @@ pub(super) async fn forget(entry: &str, file: Option<&Path>) -> anyhow::Result<(
 /// The files that kubectl reads.
 fn paths(explicit: Option<&Path>) -> anyhow::Result<Vec<PathBuf>> {
     of(explicit, env::var("KUBECONFIG").as_deref(), env::var("HOME").as_deref())
-        .ok_or_else(|| anyhow!("neither KUBECONFIG nor HOME is set; name the file with --kubeconfig"))
+        .ok_or_else(|| EnvironmentError("neither KUBECONFIG nor HOME is set; name the file with --kubeconfig".into()).into())
 }
 
 fn of(explicit: Option<&Path>, list: Option<&str>, home: Option<&str>) -> Option<Vec<PathBuf>> {
@@ -112,8 +112,8 @@ async fn change(path: &Path, edit: impl FnOnce(Value) -> anyhow::Result<Option<V
         Err(e) if e.kind() == io::ErrorKind::NotFound => String::new(),
         text => text.with_context(|| format!("cannot read {}", path.display()))?,
     };
-    let there = parse(&text).with_context(|| format!("{} is not a kubeconfig", path.display()))?;
-    let Some(changed) = edit(there).with_context(|| format!("cannot change {}", path.display()))? else { return Ok(()) };
+    let there = parse(&text).with_context(|| EnvironmentError(format!("{} is not a kubeconfig", path.display())))?;
+    let Some(changed) = edit(there).with_context(|| EnvironmentError(format!("cannot change {}", path.display())))? else { return Ok(()) };
     let text = serde_saphyr::to_string(&changed).context("cannot write YAML")?;
     // Renaming over a link would replace the link.
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());

@@ -47,5 +47,5 @@ pub use parse::parse;
 
 use args::Output;
 use context::{ATTACH, Signals, engine};
-use exit::{Ended, Failure};
+use exit::{Ended, EnvironmentError, Failure, OutputError, UsageError};
 use kinder::InvokedAs;

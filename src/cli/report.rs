@@ -2,9 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::anyhow;
-
-use super::{Ended, Exit, diag, show};
+use super::{Ended, EnvironmentError, Exit, diag, show};
 use crate::report::{compare, events, issue, merge, rebuild};
 use crate::runner::Replay;
 
@@ -14,7 +12,8 @@ pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf], oth
         let merged = merge(rounds)?;
         merged.doubts.iter().for_each(warn);
         if merged.table.is_empty() {
-            return Err(anyhow!("these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes").into());
+            let why = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
+            return Err(EnvironmentError(why.into()).into());
         }
         return show::write(&merged.table);
     };

@@ -16,7 +16,7 @@ use crate::engine::Runtime;
 use crate::engine::label::Lifetime;
 use crate::event::{self, Bus, Event};
 use crate::report::{Artifacts, Reporter, Written, plain};
-use crate::runner::{self, Artifacts as Place, CaseResult, Language, Plan, Request};
+use crate::runner::{Artifacts as Place, CaseResult, Language, Plan, Request};
 use crate::step::World;
 use crate::sys::clock::Stamp;
 use crate::sys::own::Cost;
@@ -167,7 +167,7 @@ async fn execute(
         let result = match &mut world {
             Some((world, about)) => {
                 case::warn(world, about);
-                runner::run(plan, world, &signals.stop, args.nodes.retain).await
+                case::run(plan, world, signals, args.nodes.retain).await
             }
             None => crate::kinder::run_v1(plan, &events, &signals.stop).await,
         };
@@ -185,7 +185,7 @@ async fn execute(
             break;
         }
     }
-    let exit = broken.as_ref().map_or_else(|| Exit::of(&whole, signals.caught()), |Failure(exit, _)| signals.or(*exit));
+    let exit = signals.or(broken.as_ref().map_or_else(|| Exit::of(&whole, signals.caught()), |Failure(exit, _)| *exit));
     let exit = if style == OutputStyle::Kinder { exit.as_kinder() } else { exit };
     let took = Stamp::now().since(began);
     if let Some(cost) = Cost::of_joinder().filter(|_| args.verbose) {
@@ -198,11 +198,11 @@ async fn execute(
         // A reader that is gone does not change the result.
         let _ = show::write(&plain(&tally.closing(took, incomplete.is_none())));
     }
-    say_what_stays(&turns, args.nodes.retain, ledger.as_deref());
+    say_what_stays(&turns, args.nodes.retain && !signals.is_aborted(), ledger.as_deref());
     match (broken, incomplete) {
         (Some(broken), _) => Err(broken),
         // A pass cannot be verified if its record is incomplete.
-        (None, Some(why)) if exit == Exit::Passed => Err(anyhow!("the artifacts are incomplete: {why}").into()),
+        (None, Some(why)) if exit == Exit::Passed => Err(Exit::BadEnvironment.because(anyhow!("the artifacts are incomplete: {why}"))),
         (None, _) => {
             if is_first && is_clear && exit == Exit::Passed {
                 say_what_is_next();
@@ -243,8 +243,14 @@ fn say_what_stays(turns: &[ScheduledCase], retain: bool, ledger: Option<&Path>) 
 /// Removes what crashed runs left behind.
 async fn sweep(runtime: &dyn Runtime, events: &Bus, signals: &Signals) {
     match cluster::collect_garbage(runtime, case::REMOVAL, &signals.stop.hard).await {
-        Ok(gone) if gone.removed.is_empty() && gone.left.is_empty() => {}
-        Ok(gone) => events.note(format!("removed leftovers of crashed runs: {}", gone.removed.join(", "))),
+        Ok(report) => {
+            if !report.removed.is_empty() {
+                events.note(format!("removed leftovers of crashed runs: {}", report.removed.join(", ")));
+            }
+            if !report.left.is_empty() {
+                events.warn(format!("could not remove leftovers of crashed runs: {}", report.left.join("; ")));
+            }
+        }
         Err(e) => events.warn(e.to_string()),
     }
 }

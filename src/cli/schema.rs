@@ -4,9 +4,10 @@
 
 use anyhow::Context;
 
-use super::{Ended, show};
+use super::{Ended, Exit, show};
 use crate::sys::packed::packed;
 
 pub(super) fn schema() -> Ended {
-    show::write(&packed!("schema/workflow.v2.json").text().context("cannot unpack the schema from joinder")?)
+    let schema = packed!("schema/workflow.v2.json").text().context("cannot unpack the schema from joinder");
+    show::write(&schema.map_err(|error| Exit::Unexpected.because(error))?)
 }

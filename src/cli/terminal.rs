@@ -13,7 +13,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
 use super::args::ExecArgs;
-use super::show;
+use super::{OutputError, show};
 use crate::agent::Pipe;
 use crate::engine::deadline::{SHORT, limited};
 use crate::engine::docker::DockerEngine;
@@ -73,7 +73,7 @@ pub(super) async fn follow(runtime: &dyn Runtime, id: &str, mut output: Pieces, 
             () = stop.soft.cancelled() => anyhow::bail!("stopped, but the command in {name} continues"),
         };
         match piece.transpose()? {
-            Some((pipe, bytes)) => show::forward(pipe == Pipe::Err, &bytes)?,
+            Some((pipe, bytes)) => show::forward(pipe == Pipe::Err, &bytes).map_err(OutputError)?,
             None => break,
         }
     }

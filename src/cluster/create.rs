@@ -163,6 +163,7 @@ impl Maker<'_> {
         let other = place.version.as_ref().and_then(|version| Some((images.others.get(version)?.clone(), version.clone())));
         let labels = self.labels.clone();
         let (runtime, events, stop) = (runtime.clone(), events.clone(), stop.soft.clone());
+        let abort = self.creation.stop.abort.clone();
         Ok(async move {
             let began = Stamp::now();
             let mut tries = 0;
@@ -185,7 +186,11 @@ impl Maker<'_> {
             }
             let up = Stamp::now();
             events.worked(Work::CreateNode, &plan.name, began);
-            let node = Node::boot(&plan, &runtime, &stop).await?;
+            let booted = Node::boot(&plan, &runtime, &stop).await;
+            if let Err(NodeError::Clock(mismatch)) = &booted {
+                abort.request(mismatch);
+            }
+            let node = booted?;
             events.worked(Work::Boot, &plan.name, up);
             events.publish(Event::NodeUp { node: plan.name, address, role: Some(plan.role) });
             Ok((node, port))

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use thiserror::Error;
 use tokio::task::JoinSet;
 
-use super::inventory::{Found, index, node_of, role_of};
-use crate::cluster::node::{Node, Role};
+use super::inventory::{Found, InventoryError, index, node_of, role_of};
+use crate::cluster::node::{ClockMismatch, Node, NodeError, Role};
 use crate::engine::{Container, Runtime};
 
 /// Timeout of one attempt to reach a node.
@@ -18,6 +19,7 @@ pub struct Following {
     runtime: Arc<dyn Runtime>,
     nodes: BTreeMap<String, Followed>,
     tries: JoinSet<Tried>,
+    clock_mismatch: Option<ClockMismatch>,
 }
 
 /// One node.
@@ -45,13 +47,21 @@ impl Followed {
 
 struct Tried {
     name: String,
-    reached: Result<Option<Node>, String>,
+    reached: Result<Option<Node>, ConnectError>,
+}
+
+#[derive(Debug, Error)]
+enum ConnectError {
+    #[error("it has no address")]
+    NoAddress,
+    #[error(transparent)]
+    Failed(#[from] InventoryError),
 }
 
 impl Following {
     /// Starts without nodes.
     pub fn new(runtime: Arc<dyn Runtime>) -> Self {
-        Self { runtime, nodes: BTreeMap::new(), tries: JoinSet::new() }
+        Self { runtime, nodes: BTreeMap::new(), tries: JoinSet::new(), clock_mismatch: None }
     }
 
     /// Updates the nodes from the containers' labels, and tries to reach running nodes without a connection. `is_lost`: has the
@@ -86,8 +96,11 @@ impl Following {
                 followed.node = Some(node.clone());
                 Some(node)
             }
-            Err(why) => {
-                followed.why = Some(why);
+            Err(error) => {
+                followed.why = Some(error.to_string());
+                if let ConnectError::Failed(InventoryError::Node(NodeError::Clock(mismatch))) = error {
+                    self.clock_mismatch = Some(mismatch);
+                }
                 None
             }
         }
@@ -96,6 +109,11 @@ impl Following {
     /// Has each running node been reached, or at least tried?
     pub fn tried(&self) -> bool {
         self.nodes.values().all(|followed| followed.state != "running" || followed.node.is_some() || followed.why.is_some())
+    }
+
+    /// The error of a node with another clock, which no later attempt can change.
+    pub fn clock_mismatch(&self) -> Option<&ClockMismatch> {
+        self.clock_mismatch.as_ref()
     }
 
     /// The nodes by name.
@@ -107,11 +125,11 @@ impl Following {
 /// Connects to a node, for the first time or again.
 async fn reach(runtime: Arc<dyn Runtime>, container: Container, known: Option<Arc<Node>>) -> Tried {
     let reached = match known {
-        Some(node) => node.renew(REACH).await.map(|()| None).map_err(|e| e.to_string()),
+        Some(node) => node.renew(REACH).await.map(|()| None).map_err(|e| InventoryError::from(e).into()),
         None => match node_of(&runtime, &container, REACH).await {
             Ok(Some(node)) => Ok(Some(node)),
-            Ok(None) => Err("it has no address".into()),
-            Err(e) => Err(e.to_string()),
+            Ok(None) => Err(ConnectError::NoAddress),
+            Err(e) => Err(e.into()),
         },
     };
     Tried { name: container.name, reached }

@@ -5,15 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thiserror::Error;
-use tokio_util::sync::CancellationToken;
 
 use super::load_balancer::LoadBalancer;
-use super::remove::{Gone, remove};
 use super::running::{Absent, Cluster, CreateError, Secrets, etcd_tag};
 use super::topology::{Settings, Topology};
 use crate::cluster::node::{Node, NodeError, Role, path};
+use crate::engine::ownership::owner_liveness;
 use crate::engine::{Container, Runtime, RuntimeError, label};
-use crate::sys::owner::Owner;
+use crate::sys::owner::Liveness;
 
 /// The role label of a load balancer, as in kind and kinder.
 pub(super) const LOAD_BALANCER: &str = "external-load-balancer";
@@ -38,10 +37,13 @@ pub struct Found {
     pub external_etcd: Option<Container>,
 }
 
-fn describe(run: &str, owner: Option<&str>) -> String {
-    match owner.and_then(|o| o.parse::<Owner>().ok()) {
-        Some(owner) if owner.is_alive() => format!("run {run} of a joinder that still runs ({owner})"),
-        Some(_) => format!("left behind by run {run}, whose process is gone (`joinder gc` removes it)"),
+/// Who made an object with these labels.
+fn describe_maker(labels: &label::Labels, containers: &[Container]) -> String {
+    let Some(run) = labels.get(label::RUN) else { return "not made by joinder".to_owned() };
+    match owner_liveness(labels, containers) {
+        Some(Liveness::Running) => format!("run {run} of a joinder that still runs ({})", labels[label::OWNER]),
+        Some(Liveness::Ended) => format!("left behind by run {run}, whose process is gone (`joinder gc` removes it)"),
+        Some(Liveness::Unknown(why)) => format!("run {run} of a joinder that may still run ({why})"),
         None => format!("made by run {run}"),
     }
 }
@@ -184,14 +186,14 @@ pub async fn attach(runtime: &Arc<dyn Runtime>, name: &str, limit: Duration) -> 
 /// [`CreateError::Taken`] with who made it.
 pub async fn refuse_taken(topology: &Topology, runtime: &dyn Runtime) -> Result<(), CreateError> {
     let name = topology.name.as_str();
-    if let Some(found) = clusters(runtime).await?.into_iter().find(|c| c.name == name) {
-        let owner = describe(&found.run, found.owner.as_deref());
+    let containers = runtime.containers(&[format!("{}={name}", label::CLUSTER)]).await?;
+    if let Some(container) = containers.first() {
+        let owner = describe_maker(&container.labels, &containers);
         let help = format!("choose another --name, or `joinder delete cluster --name {name}`");
         return Err(CreateError::Taken(format!("cluster {name:?} already exists, {owner}: {help}")));
     }
     if let Some(network) = runtime.networks(&[]).await?.into_iter().find(|n| n.name == name) {
-        let text = |key: &str| network.labels.get(key).map(String::as_str);
-        let owner = text(label::RUN).map_or_else(|| "not made by joinder".to_owned(), |run| describe(run, text(label::OWNER)));
+        let owner = describe_maker(&network.labels, &containers);
         return Err(CreateError::Taken(format!("a network {name:?} already exists, {owner}: choose another --name")));
     }
     let balancer = topology.load_balancer_name();
@@ -204,33 +206,6 @@ pub async fn refuse_taken(topology: &Topology, runtime: &dyn Runtime) -> Result<
         return Err(CreateError::Taken(format!("container {name} already exists, made from {image} and not by joinder: {help}")));
     }
     Ok(())
-}
-
-/// Removes what was made by processes that no longer run. Objects without an owner are kept.
-///
-/// # Errors
-/// If the engine cannot list the objects.
-pub async fn collect_garbage(runtime: &dyn Runtime, limit: Duration, hard: &CancellationToken) -> Result<Gone, RuntimeError> {
-    let key = [label::OWNER.to_owned()];
-    let mut runs: BTreeMap<String, String> = BTreeMap::new();
-    let mut note = |labels: &label::Labels| {
-        if let (Some(run), Some(owner)) = (labels.get(label::RUN), labels.get(label::OWNER)) {
-            runs.insert(run.clone(), owner.clone());
-        }
-    };
-    runtime.containers(&key).await?.iter().for_each(|c| note(&c.labels));
-    runtime.volumes(&key).await?.iter().for_each(|v| note(&v.labels));
-    runtime.networks(&key).await?.iter().for_each(|n| note(&n.labels));
-    let mut all = Gone::default();
-    for (run, owner) in runs {
-        if owner.parse::<Owner>().is_ok_and(|o| o.is_alive()) {
-            continue;
-        }
-        let gone = remove(runtime, &[format!("{}={run}", label::RUN)], limit, hard).await;
-        all.removed.extend(gone.removed);
-        all.left.extend(gone.left);
-    }
-    Ok(all)
 }
 
 /// Connects to a running node container; `None` if it has no address, or no longer has one.

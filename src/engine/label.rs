@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::sys::clock::Stamp;
-use crate::sys::owner::Owner;
+use crate::sys::owner::{Owner, machine_fingerprint};
 
 /// The run that created it. Only objects with this label are ever removed.
 pub const RUN: &str = "io.joinder.run";
@@ -17,6 +17,8 @@ pub const INDEX: &str = "io.joinder.index";
 pub const CREATED: &str = "io.joinder.created-at";
 /// The process that created it, see [`Owner`]. Missing if it is meant to outlive that process (`create cluster`).
 pub const OWNER: &str = "io.joinder.owner";
+/// The machine of that process, see [`machine_fingerprint`]. Missing if it has none, and on objects of joinder 0.2.0.
+pub const MACHINE: &str = "io.joinder.machine";
 /// The file on the host with the cluster's kubeconfig, which is removed with the cluster.
 pub const KUBECONFIG: &str = "io.joinder.kubeconfig";
 /// Version of Kubernetes in a node image, `v1.36.3`.
@@ -56,6 +58,7 @@ pub fn common(run: &str, cluster: &str, lifetime: Lifetime) -> Labels {
     let mut labels = of([(RUN, run), (CLUSTER, cluster), (CREATED, &Stamp::now().wall.to_string())]);
     if lifetime == Lifetime::Process {
         labels.insert(OWNER.to_owned(), Owner::current().to_string());
+        labels.extend(machine_fingerprint().map(|machine| (MACHINE.to_owned(), machine)));
     }
     labels
 }

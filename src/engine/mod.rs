@@ -8,6 +8,7 @@ pub mod deadline;
 pub mod docker;
 pub mod image;
 pub mod label;
+pub mod ownership;
 
 /// The fake engine of `tests/engine`, for the tests of this crate.
 #[cfg(test)]

@@ -45,7 +45,7 @@ pub use ledger::{Entry as LedgerEntry, merge};
 pub use line::plain_words as words;
 pub use mode::harmless;
 pub use qualify::{Comparison, Finding, Side, Test};
-pub use rebuild::{events, rebuild};
+pub use rebuild::{RebuildError, events, rebuild};
 pub use screen::{Screen, reader_gone};
 pub use summary::Written;
 pub use tone::plain;

@@ -1,31 +1,112 @@
-//! The process that created something, identified by id and start time: the kernel reuses ids.
+//! The process that created something, and whether that process has certainly ended.
 
 use std::fmt;
+use std::fs;
 use std::str::FromStr;
+
+use nix::errno::Errno;
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
+use sha2::{Digest, Sha256};
+use thiserror::Error;
 
 use super::proc;
 
-/// A process on this machine: `PID@STARTTIME`, the start time in clock ticks since boot (`/proc/PID/stat`, field 22),
-/// followed by `@BOOT`, the first eight digits of the kernel's boot id, since ids and start times repeat after a reboot, and by
-/// `@NAMESPACE`, since a container has its own process ids.
+/// The start time in `/proc/PID/stat`, as [`proc::stat`] counts the fields.
+const START_TIME_FIELD: usize = 19;
+/// Stands for a start time that could not be read.
+const UNKNOWN_START: u64 = 0;
+
+/// A process: `PID@STARTTIME@BOOT@NAMESPACE`. Released versions remove an object whose owner has any other form, so no part may be added.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Owner {
     pid: u32,
+    /// In clock ticks since boot, because the kernel reuses ids.
     start: u64,
+    /// The first eight digits of the kernel's boot id; empty if unknown.
     boot: String,
+    /// The number of its PID namespace; empty if unknown.
     namespace: String,
+}
+
+/// A text that is not an [`Owner`].
+#[derive(Debug, Error, PartialEq, Eq)]
+#[error("an owner is written as PID@STARTTIME@BOOT@NAMESPACE")]
+pub struct ParseOwnerError;
+
+/// What this process can find out about another one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Liveness {
+    /// It runs.
+    Running,
+    /// It has certainly ended.
+    Ended,
+    /// It may still run.
+    Unknown(Uncertainty),
+}
+
+/// Why a process may still run although it cannot be seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+pub enum Uncertainty {
+    /// Its description is damaged or incomplete.
+    #[error("its label does not identify its process")]
+    Unidentified,
+    /// It has another boot id.
+    #[error("it was started on another machine, or before this one was restarted")]
+    OtherKernel,
+    /// It has another PID namespace.
+    #[error("it was started in another container or PID namespace")]
+    OtherNamespace,
+    /// `/proc` is missing, restricted, or belongs to another namespace.
+    #[error("its process cannot be looked up in /proc")]
+    Hidden,
 }
 
 impl Owner {
     /// This process.
     pub fn current() -> Self {
-        let pid = std::process::id();
-        Self { pid, start: start_time(pid).unwrap_or(0), boot: boot_id(), namespace: namespace() }
+        let start = read_stat("self").and_then(|stat| proc::stat(&stat, START_TIME_FIELD));
+        Self { pid: std::process::id(), start: start.unwrap_or(UNKNOWN_START), boot: boot_id(), namespace: pid_namespace() }
     }
 
-    /// Whether exactly this process still runs on this machine. A process in another container cannot be seen, so it may.
-    pub fn is_alive(&self) -> bool {
-        self.boot == boot_id() && (self.namespace != namespace() || start_time(self.pid) == Some(self.start))
+    /// Whether this process still runs.
+    pub fn liveness(&self) -> Liveness {
+        match self.check_visible_from(&Self::current()) {
+            Ok(()) => self.look_up(),
+            Err(uncertainty) => Liveness::Unknown(uncertainty),
+        }
+    }
+
+    /// Checks that the process id means the same to the observer.
+    fn check_visible_from(&self, observer: &Self) -> Result<(), Uncertainty> {
+        if observer.boot.is_empty() || observer.namespace.is_empty() {
+            Err(Uncertainty::Hidden)
+        } else if self.boot.is_empty() || self.namespace.is_empty() {
+            Err(Uncertainty::Unidentified)
+        } else if self.boot != observer.boot {
+            Err(Uncertainty::OtherKernel)
+        } else if self.namespace != observer.namespace {
+            Err(Uncertainty::OtherNamespace)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn look_up(&self) -> Liveness {
+        let Ok(pid @ 1..) = i32::try_from(self.pid) else { return Liveness::Unknown(Uncertainty::Unidentified) };
+
+        // No signal is sent. The kernel answers also where `hidepid` hides the processes of other users.
+        if kill(Pid::from_raw(pid), None) == Err(Errno::ESRCH) {
+            return Liveness::Ended;
+        }
+
+        let Some(stat) = read_stat(&pid.to_string()) else { return Liveness::Unknown(Uncertainty::Hidden) };
+        match proc::stat::<u64>(&stat, START_TIME_FIELD) {
+            Some(_) if self.start == UNKNOWN_START => Liveness::Unknown(Uncertainty::Unidentified),
+            Some(start) if start == self.start => Liveness::Running,
+            // a later process with the same id, or a zombie
+            _ => Liveness::Ended,
+        }
     }
 }
 
@@ -36,43 +117,114 @@ impl fmt::Display for Owner {
 }
 
 impl FromStr for Owner {
-    type Err = String;
+    type Err = ParseOwnerError;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let read = || {
-            let [pid, start, boot, namespace] = text.split('@').collect::<Vec<_>>().try_into().ok()?;
-            Some(Self { pid: pid.parse().ok()?, start: start.parse().ok()?, boot: boot.to_owned(), namespace: namespace.to_owned() })
-        };
-        read().ok_or_else(|| format!("owner {text:?} is not PID@STARTTIME@BOOT@NAMESPACE"))
+    fn from_str(text: &str) -> Result<Self, ParseOwnerError> {
+        let parts: Vec<&str> = text.split('@').collect();
+        let [pid, start, boot, namespace] = parts[..] else { return Err(ParseOwnerError) };
+        let (Ok(pid), Ok(start)) = (pid.parse(), start.parse()) else { return Err(ParseOwnerError) };
+
+        Ok(Self { pid, start, boot: boot.to_owned(), namespace: namespace.to_owned() })
     }
 }
 
+/// Identifies this machine across restarts; `None` if it has no machine id.
+pub fn machine_fingerprint() -> Option<String> {
+    let machine_id = fs::read_to_string("/etc/machine-id").ok()?;
+    let host_name = fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
+    fingerprint(machine_id.trim(), host_name.trim())
+}
+
+/// A hash, because the machine id is confidential (machine-id(5)). Copies of one disk image often differ only in their host names.
+fn fingerprint(machine_id: &str, host_name: &str) -> Option<String> {
+    let number = u128::from_str_radix(machine_id, 16).ok()?;
+    if number == 0 {
+        return None;
+    }
+
+    let digest = Sha256::digest(format!("joinder {machine_id} {host_name}"));
+    Some(format!("{:016x}", u64::from_be_bytes(*digest.first_chunk()?)))
+}
+
+/// When this machine was started, by its wall clock.
+pub fn boot_time() -> Option<jiff::Timestamp> {
+    let seconds = proc::number(&fs::read_to_string("/proc/stat").ok()?, "btime")?;
+    jiff::Timestamp::from_second(i64::try_from(seconds).ok()?).ok()
+}
+
 fn boot_id() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().chars().take(8).collect()
+    fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().chars().take(8).collect()
 }
 
 /// The number of this process' PID namespace, as in `pid:[4026531836]`.
-fn namespace() -> String {
-    let link = std::fs::read_link("/proc/self/ns/pid").unwrap_or_default();
+fn pid_namespace() -> String {
+    let link = fs::read_link("/proc/self/ns/pid").unwrap_or_default();
     link.to_string_lossy().chars().filter(char::is_ascii_digit).collect()
 }
 
-fn start_time(pid: u32) -> Option<u64> {
-    proc::stat(&std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?, 19)
+/// `/proc/PROCESS/stat`; `None` also if its id or start time would mean something else to other processes.
+fn read_stat(process: &str) -> Option<String> {
+    let is_own_proc = fs::read_link("/proc/self").ok()?.to_str() == Some(&std::process::id().to_string());
+    if !is_own_proc || is_boot_time_shifted() {
+        return None;
+    }
+    fs::read_to_string(format!("/proc/{process}/stat")).ok()
+}
+
+/// In a time namespace, the kernel adds an offset to all start times.
+fn is_boot_time_shifted() -> bool {
+    let offsets = fs::read_to_string("/proc/self/timens_offsets").unwrap_or_default();
+    let offset = offsets.lines().find_map(|line| line.strip_prefix("boottime")).unwrap_or_default();
+    offset.split_whitespace().any(|number| number != "0")
 }
 
 #[cfg(test)]
 mod tests {
+    use super::Uncertainty::{Hidden, OtherKernel, OtherNamespace, Unidentified};
     use super::*;
 
+    /// Above the kernel's limit for process ids.
+    const UNUSED_PID: u32 = 1 << 23;
+
     #[test]
-    fn this_process_lives_and_a_recycled_id_does_not() {
+    fn a_process_has_ended_only_if_that_is_certain() {
         let me = Owner::current();
-        assert!(me.is_alive());
-        assert_eq!(me.to_string().parse::<Owner>(), Ok(me.clone()));
-        assert!(!Owner { start: me.start + 1, ..me.clone() }.is_alive());
-        assert!(!Owner { boot: "other".into(), ..me.clone() }.is_alive());
-        assert!(Owner { start: me.start + 1, namespace: "1".into(), ..me }.is_alive(), "in another container it may run");
-        assert!("12".parse::<Owner>().is_err());
+        let ended = Owner { pid: UNUSED_PID, ..me.clone() };
+
+        for (owner, liveness) in [
+            (me.clone(), Liveness::Running),
+            (ended.clone(), Liveness::Ended),
+            (Owner { start: me.start + 1, ..me.clone() }, Liveness::Ended),
+            (Owner { start: UNKNOWN_START, ..me.clone() }, Liveness::Unknown(Unidentified)),
+            (Owner { pid: 0, ..me }, Liveness::Unknown(Unidentified)),
+            (Owner { boot: "00000000".into(), ..ended.clone() }, Liveness::Unknown(OtherKernel)),
+            (Owner { boot: String::new(), ..ended.clone() }, Liveness::Unknown(Unidentified)),
+            (Owner { namespace: "1".into(), ..ended }, Liveness::Unknown(OtherNamespace)),
+        ] {
+            assert_eq!(owner.liveness(), liveness, "{owner}");
+        }
+    }
+
+    #[test]
+    fn two_machines_without_proc_are_not_the_same_one() {
+        let without_proc: Owner = "7@0@@".parse().expect("an owner");
+        assert_eq!(without_proc.check_visible_from(&without_proc), Err(Hidden));
+    }
+
+    #[test]
+    fn the_released_form_is_read_and_written() {
+        let label = "4711@1595388@0a1b2c3d@4026531836";
+        assert_eq!(label.parse::<Owner>().expect("an owner").to_string(), label);
+        assert_eq!("12".parse::<Owner>(), Err(ParseOwnerError));
+    }
+
+    #[test]
+    fn a_missing_machine_id_identifies_nothing_and_a_cloned_one_not_alone() {
+        for missing in ["", "uninitialized", &"0".repeat(32)] {
+            assert_eq!(fingerprint(missing, "a"), None);
+        }
+
+        let id = "0123456789abcdef".repeat(2);
+        assert_ne!(fingerprint(&id, "a").expect("valid"), fingerprint(&id, "b").expect("valid"));
     }
 }

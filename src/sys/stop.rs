@@ -1,5 +1,7 @@
 //! Stopping has two levels: soft ends ordinary work but lets the clean-up run, hard ends the clean-up too.
 
+use std::sync::{Arc, OnceLock};
+
 use tokio_util::sync::CancellationToken;
 
 /// The two levels of stopping. Clones share them.
@@ -11,13 +13,38 @@ pub struct Stop {
     pub hard: CancellationToken,
     /// A further request to stop, for code that uses [`Stop::hard`] to end only the ordinary work.
     pub last: CancellationToken,
+    /// Ends all ordinary work from within a part of it.
+    pub abort: Abort,
+}
+
+/// A soft stop of the whole command because its environment turns out to be unusable. Unlike a failed step, it proves nothing about
+/// the cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Abort {
+    root: CancellationToken,
+    reason: Arc<OnceLock<String>>,
+}
+
+impl Abort {
+    /// Stops the command. The first reason is kept.
+    pub fn request(&self, reason: &dyn std::error::Error) {
+        self.reason.get_or_init(|| reason.to_string());
+        self.root.cancel();
+    }
+
+    /// Why the command was aborted; `None` if it was not.
+    pub fn reason(&self) -> Option<&str> {
+        self.reason.get().map(String::as_str)
+    }
 }
 
 impl Stop {
     /// A stop that has not been requested.
     pub fn new() -> Self {
         let hard = CancellationToken::new();
-        Self { soft: hard.child_token(), hard, last: CancellationToken::new() }
+        let soft = hard.child_token();
+        let abort = Abort { root: soft.clone(), reason: Arc::default() };
+        Self { soft, hard, last: CancellationToken::new(), abort }
     }
 
     /// A stop for part of the work: it ends with `self`, and can be ended separately.

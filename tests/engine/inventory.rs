@@ -7,6 +7,7 @@ use joinder::cluster::{self, Following, InventoryError};
 use joinder::engine::api::Subnet;
 use joinder::engine::label::{self, Labels, Lifetime};
 use joinder::engine::{ContainerSpec, NetworkSpec, Runtime};
+use joinder::sys::owner::Uncertainty;
 use joinder::sys::stop::Stop;
 
 use crate::support::{Rig, workflow};
@@ -86,9 +87,16 @@ async fn only_what_dead_processes_own_is_collected() {
     let rig = Rig::new();
     let living = label::common("living", "a", Lifetime::Process);
     let kept = label::common("kept", "b", Lifetime::Kept);
-    let mut dead = label::common("dead", "c", Lifetime::Kept);
-    dead.insert(label::OWNER.into(), "1@1@00000000@1".into());
-    for (at, labels) in (1..).zip([&living, &kept, &dead, &Labels::new()]) {
+    let owned_by = |run: &str, owner: &str| {
+        let mut labels = label::common(run, "c", Lifetime::Kept);
+        labels.insert(label::OWNER.into(), owner.into());
+        labels
+    };
+    let (_, this_machine) = living[label::OWNER].split_once('@').expect("several parts");
+    let dead = owned_by("same-id", &format!("{}@{this_machine}", i32::MAX));
+    let of_other_machine = owned_by("same-id", "1@1@00000000@1");
+    let of_other_version = owned_by("unreadable", "1@1@00000000");
+    for (at, labels) in (1..).zip([&living, &kept, &dead, &Labels::new(), &of_other_machine, &of_other_version]) {
         let name = format!("n{at}");
         let network = NetworkSpec { name: name.clone(), subnet: Subnet([10, 213, at]), labels: labels.clone() };
         rig.engine.create_network(&network).await.expect("made");
@@ -98,5 +106,7 @@ async fn only_what_dead_processes_own_is_collected() {
     }
     let gone = cluster::collect_garbage(&rig.engine, LIMIT, &Stop::new().hard).await.expect("the engine answers");
     assert_eq!((gone.removed, gone.left), (vec!["container n3".to_owned(), "network n3".to_owned()], vec![]));
-    assert_eq!(rig.engine.holds(&[]).len(), 6);
+    assert_eq!(rig.engine.holds(&[]).len(), 10);
+    let uncertain: Vec<_> = gone.uncertain.iter().map(|run| (run.run.as_str(), run.reason)).collect();
+    assert_eq!(uncertain, [("same-id", Uncertainty::OtherKernel), ("unreadable", Uncertainty::Unidentified)]);
 }

@@ -2,7 +2,9 @@
 //! in which order it is told.
 
 mod actions;
+mod agent_errors;
 mod clashes;
+mod clock;
 mod etcd_alone;
 mod event_order;
 mod exit_codes;

@@ -3,10 +3,9 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
 use clap::Command;
 
-use crate::cli::{Ended, Exit, show};
+use crate::cli::{Ended, EnvironmentError, Exit, show};
 use crate::sys::env;
 
 /// kinder's version, which users' scripts may check.
@@ -132,7 +131,7 @@ pub(crate) fn kubeconfig_file(name: &str) -> Option<PathBuf> {
 
 /// `get kubeconfig-path`.
 pub(crate) fn kubeconfig_path(name: &str) -> Ended {
-    let file = kubeconfig_file(name).context(NO_HOME)?;
+    let file = kubeconfig_file(name).ok_or_else(|| EnvironmentError(NO_HOME.into()))?;
     show::write(&format!("{}\n", file.display()))
 }
 

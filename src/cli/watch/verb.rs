@@ -46,7 +46,7 @@ pub(crate) async fn watch(args: &WatchArgs) -> Ended {
         diag::say(&format!("cluster {:?} was deleted", args.cluster.name));
     }
     show::written(gone.map(drop))?;
-    Ok(signals.or(Exit::Passed))
+    signals.end(Ended::Ok(signals.or(Exit::Passed)))
 }
 
 struct Watching<'a> {
@@ -72,7 +72,10 @@ impl Watching<'_> {
                 biased;
                 () = stop.soft.cancelled() => return Ok(false),
                 () = &mut unread => return Err(io::ErrorKind::BrokenPipe.into()),
-                reached = self.following.reached() => self.add(reached).await,
+                reached = self.following.reached() => match self.following.clock_mismatch() {
+                    Some(mismatch) => stop.abort.request(mismatch),
+                    None => self.add(reached).await,
+                },
                 _ = beat.tick() => {
                     let gone = tokio::select! {
                         () = stop.soft.cancelled() => return Ok(false),

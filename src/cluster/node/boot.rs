@@ -11,11 +11,13 @@ use thiserror::Error;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::clock::{ClockMismatch, check_clock};
 use super::files::{self, NodeFile, Overrides};
 use super::{flags, path};
 use crate::agent::{self, Agent, AgentError, Call, CallResult, EtcdAccess, Output};
 use crate::engine::{ContainerSpec, Fault, Runtime, RuntimeError, Tar, api};
 use crate::event::Role;
+use crate::sys::clock::Stamp;
 use crate::sys::wait::{Attempt, Patience, WaitError, patience, timeout, wait};
 
 /// Time limit from a node's start until containerd's CRI answers.
@@ -91,6 +93,9 @@ pub enum NodeError {
         /// Why not.
         source: std::io::Error,
     },
+    /// It runs on another kernel.
+    #[error(transparent)]
+    Clock(#[from] ClockMismatch),
     /// Its agent belongs to another version of joinder.
     #[error("{node} runs the agent of joinder {theirs}, this is {}: delete the cluster with the joinder that made it", env!("CARGO_PKG_VERSION"))]
     OtherVersion {
@@ -178,7 +183,7 @@ impl Node {
     /// Connects to the agent of a running node.
     ///
     /// # Errors
-    /// [`NodeError::OtherVersion`] if another version of joinder made it.
+    /// [`NodeError::OtherVersion`] if another version of joinder made it; [`NodeError::Clock`] if it runs on another kernel.
     pub async fn attach(
         name: String,
         role: Role,
@@ -392,18 +397,22 @@ impl Node {
     }
 }
 
-/// Starts an agent in a running container and checks its version.
+/// Starts an agent in a running container and checks its version and its clock.
 async fn connect(name: &str, runtime: &Arc<dyn Runtime>, limit: Duration) -> Result<Agent> {
     let argv = [agent::PATH, agent::COMMAND, "--patience", &patience().to_string()].map(str::to_owned);
     let exec = runtime.exec(name, &argv).await?;
     let output = exec.output.map(|piece| piece.map_err(|e| e.to_string()));
     let agent = Agent::over(name, exec.input, output.boxed());
-    let CallResult::Hello { version, .. } = agent.ask(Call::Hello, limit).await? else {
+
+    let sent = Stamp::now();
+    let CallResult::Hello { version, now } = agent.ask(Call::Hello, limit).await? else {
         return Err(AgentError::Refused { node: name.to_owned(), why: "no greeting".into() }.into());
     };
     if version != env!("CARGO_PKG_VERSION") {
         return Err(NodeError::OtherVersion { node: name.to_owned(), theirs: version });
     }
+    check_clock(name, sent, now, Stamp::now())?;
+
     Ok(agent)
 }
 

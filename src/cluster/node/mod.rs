@@ -1,6 +1,7 @@
 //! One node container: its permissions and files, its start, and the connection to its agent.
 
 mod boot;
+mod clock;
 mod copy;
 mod files;
 mod flags;
@@ -10,6 +11,7 @@ mod pretend;
 mod restart;
 
 pub use boot::{Node, NodeError, NodePlan};
+pub use clock::ClockMismatch;
 pub use copy::{copy_from_container, copy_into_container};
 pub use files::{NodeFile, Overrides, archive_with_agent, patches, pod_subnet, saved_file};
 pub use flags::{CAPABILITIES, unprivileged};

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::agent::{Agent, Call, CallResult, Client, EtcdAccess, Load};
+use crate::agent::{Agent, AgentError, Call, CallResult, Client, EtcdAccess, Load};
 use crate::cluster::node::{Node, Role, path};
 use crate::event::{Bus, Event};
 
@@ -100,6 +100,7 @@ fn part(voters: &BTreeSet<String>, node: &str) -> Part {
 pub(super) async fn drive(node: Arc<Node>, shared: Shared, stop: CancellationToken) {
     let mut voters = shared.voters.clone();
     let mut agents = node.agents();
+    let mut last_refusal = None;
     loop {
         let part = part(&voters.borrow_and_update(), &node.name);
         let agent = agents.borrow_and_update().clone();
@@ -113,7 +114,16 @@ pub(super) async fn drive(node: Arc<Node>, shared: Shared, stop: CancellationTok
         let lost = tokio::select! {
             () = stop.cancelled() => return,
             changed = changed(&mut voters, &node.name, part) => if changed { false } else { return },
-            () = work => true,
+            ended = work => {
+                // The observer reports a lost agent. A refusal may come again with each attempt, and is reported once.
+                if let Err(AgentError::Refused { why, .. }) = ended
+                    && last_refusal.as_ref() != Some(&why)
+                {
+                    shared.events.warn(format!("a client on {} has failed and is started again: {why}", node.name));
+                    last_refusal = Some(why);
+                }
+                true
+            }
         };
         drop(agent);
         if lost {
@@ -132,7 +142,7 @@ async fn changed(voters: &mut watch::Receiver<BTreeSet<String>>, node: &str, bef
 }
 
 /// Runs the clients of one node until one of them ends.
-async fn calls(agent: &Agent, node: &Node, shared: &Shared, part: Part) {
+async fn calls(agent: &Agent, node: &Node, shared: &Shared, part: Part) -> Result<(), AgentError> {
     let pace = &shared.pace;
     let (etcd, prefix) = (Pace::access(node), Pace::prefix(&pace.run));
     let load = |name: String, node: &str, rate: u32, client: Client| {
@@ -152,17 +162,17 @@ async fn calls(agent: &Agent, node: &Node, shared: &Shared, part: Part) {
         all.push(load("api-reader".into(), "", pace.reads, Client::ApiReader { config_map }));
     }
     let each = all.into_iter().map(|load| Box::pin(follow(agent, load, shared)));
-    futures_util::future::select_all(each).await;
+    futures_util::future::select_all(each).await.0
 }
 
-/// Publishes the calls of one client until it ends.
-async fn follow(agent: &Agent, load: Load, shared: &Shared) {
+/// Publishes the calls of one client until it ends. Returns the agent's error if that has ended it.
+async fn follow(agent: &Agent, load: Load, shared: &Shared) -> Result<(), AgentError> {
     let mut replies = agent.call(Call::Load { load });
-    while let Ok(said) = replies.next().await {
-        if let CallResult::Called { call } = said {
-            shared.events.publish(Event::Called { call });
-        } else if said.is_last() {
-            return;
+    loop {
+        match replies.next().await? {
+            CallResult::Called { call } => drop(shared.events.publish(Event::Called { call })),
+            reply if reply.is_last() => return Ok(()),
+            _ => {}
         }
     }
 }

@@ -151,9 +151,9 @@ async fn measure(agent: &Agent, node: &Node, events: &Bus) -> String {
     let log = node.etcd_log().map(str::to_owned);
     let node = node.name.clone();
     let mut replies = agent.call(Call::Meter { node: node.clone(), every: METER, log });
-    while let Ok(said) = replies.next().await {
-        match said {
-            CallResult::Metered { seen, used, metrics } => {
+    loop {
+        match replies.next().await {
+            Ok(CallResult::Metered { seen, used, metrics }) => {
                 for (component, usage) in used {
                     events.publish(Event::Used { node: node.clone(), component, seen, usage });
                 }
@@ -161,11 +161,12 @@ async fn measure(agent: &Agent, node: &Node, events: &Bus) -> String {
                     events.publish(Event::Metrics { node: node.clone(), seen, metrics });
                 }
             }
-            CallResult::Noticed { seen, notice } => drop(events.publish(Event::Noticed { node: node.clone(), seen, notice })),
-            _ => {}
+            Ok(CallResult::Noticed { seen, notice }) => drop(events.publish(Event::Noticed { node: node.clone(), seen, notice })),
+            Ok(_) => {}
+            Err(AgentError::Refused { why, .. }) => return why,
+            Err(error) => return error.to_string(),
         }
     }
-    "its agent was lost".to_owned()
 }
 
 /// Publishes the samples of one agent; returns why they ended.

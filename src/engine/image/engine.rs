@@ -10,9 +10,10 @@ use super::embedded::{IMPORT, VARIANT_SCRIPT};
 use super::error::{Doing, ImageError, OnPath};
 use super::layer::{Config, Layer, write_archive};
 use super::rootfs::blocking;
-use crate::engine::label::{self, Labels, Lifetime, OWNER, ROLE, VARIANT};
+use crate::engine::label::{self, Labels, Lifetime, ROLE, VARIANT};
+use crate::engine::ownership::owner_liveness;
 use crate::engine::{Archive, Runtime, RuntimeError};
-use crate::sys::owner::Owner;
+use crate::sys::owner::Liveness;
 use crate::sys::random;
 use crate::sys::stop::Stop;
 
@@ -35,7 +36,9 @@ pub(crate) fn labels() -> Labels {
 pub(crate) async fn sweep(runtime: &dyn Runtime) -> Result<(), ImageError> {
     let role = [format!("{ROLE}={BUILD}")];
     let swept = async {
-        for container in runtime.containers(&role).await? {
+        let containers = runtime.containers(&role).await?;
+        let ownerless = |labels: &Labels| owner_liveness(labels, &containers) == Some(Liveness::Ended);
+        for container in &containers {
             if ownerless(&container.labels) {
                 runtime.remove(&container.name).await?;
             }
@@ -55,10 +58,6 @@ pub(crate) async fn sweep(runtime: &dyn Runtime) -> Result<(), ImageError> {
         Ok::<_, RuntimeError>(())
     };
     swept.await.doing("remove what a killed build left")
-}
-
-fn ownerless(labels: &Labels) -> bool {
-    labels.get(OWNER).and_then(|o| o.parse::<Owner>().ok()).is_some_and(|owner| !owner.is_alive())
 }
 
 /// Containers and images that must be removed when the work ends, however it ends.

@@ -9,7 +9,7 @@ use clap::{ArgAction, Args};
 use super::flags::Flags;
 use crate::cli::args::NameArgs;
 use crate::cli::pflag::go_bool;
-use crate::cli::{Ended, Exit, Failure, Signals, diag, kinder, show};
+use crate::cli::{Ended, EnvironmentError, Exit, Failure, Signals, diag, kinder, show};
 use crate::cluster;
 use crate::engine::image::{arch, executable};
 use crate::engine::label;
@@ -164,9 +164,10 @@ async fn kubeconfig(name: &str, signals: &Signals) -> anyhow::Result<PathBuf> {
     let (runtime, _) = signals.engine().await?;
     let found = cluster::find(runtime.as_ref(), name).await?;
     let told = found.nodes.first().and_then(|node| node.labels.get(label::KUBECONFIG)).map(PathBuf::from);
-    let file = told.or_else(|| kinder::kubeconfig_file(name)).context(kinder::NO_HOME)?;
+    let file = told.or_else(|| kinder::kubeconfig_file(name)).context(EnvironmentError(kinder::NO_HOME.into()))?;
     if !file.is_file() {
-        return Err(anyhow!("cluster {name:?} has no kubeconfig {}; run kubeadm init first, or set --kubeconfig", file.display()));
+        let why = format!("cluster {name:?} has no kubeconfig {}; run kubeadm init first, or set --kubeconfig", file.display());
+        return Err(EnvironmentError(why).into());
     }
     Ok(file)
 }
@@ -184,8 +185,8 @@ async fn sources(signals: &Signals) -> anyhow::Result<PathBuf> {
         .await;
     }
     let mut dirs = all.split(':').filter(|dir| !dir.is_empty()).map(|dir| Path::new(dir).join("src/k8s.io/kubernetes"));
-    dirs.find(|dir| dir.is_dir())
-        .context("Kubernetes' sources are not in $GOPATH/src/k8s.io/kubernetes; set --kube-root to their folder, or to that of a release's unpacked test archive")
+    let missing = "Kubernetes' sources are not in $GOPATH/src/k8s.io/kubernetes; set --kube-root to their folder, or to that of a release's unpacked test archive";
+    dirs.find(|dir| dir.is_dir()).context(EnvironmentError(missing.into()))
 }
 
 /// Finds the program of a target in Kubernetes' Makefile, or builds it.
@@ -193,7 +194,7 @@ async fn program(target: &str, root: &Path, dry_run: bool, signals: &Signals) ->
     let (name, at) = (target.rsplit('/').next().unwrap_or(target), root.display());
     if find(name, root).is_none() {
         if !root.join("Makefile").is_file() {
-            return Err(anyhow!("no {name} below {at}, and no Makefile to build it").into());
+            return Err(EnvironmentError(format!("no {name} below {at}, and no Makefile to build it")).into());
         }
         let make = ["make", "-C", &at.to_string(), &format!("WHAT={target}")].map(str::to_owned);
         go(&make, dry_run, signals).await?;
@@ -201,7 +202,7 @@ async fn program(target: &str, root: &Path, dry_run: bool, signals: &Signals) ->
     match find(name, root) {
         Some(path) => Ok(path.display().to_string()),
         None if dry_run => Ok(name.to_owned()),
-        None => Err(anyhow!("make did not build {name} below {at}").into()),
+        None => Err(EnvironmentError(format!("make did not build {name} below {at}")).into()),
     }
 }
 

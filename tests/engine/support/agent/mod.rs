@@ -35,6 +35,10 @@ struct Inner {
     scripts: BTreeMap<String, Script>,
     /// Nodes whose agent never greets.
     mute: Vec<String>,
+    /// How far the monotonic clock of all nodes is ahead of the host's, in nanoseconds.
+    clock_offset: i64,
+    /// Calls that the agents refuse.
+    refused_calls: Option<fn(&Call) -> bool>,
     cancelled: Vec<String>,
     /// What programs say, and how they end, by name and node.
     programs: BTreeMap<(String, String), (Vec<String>, i32)>,
@@ -87,6 +91,21 @@ impl Nodes {
     /// The agent of this node never answers anything.
     pub(crate) fn mute(&self, node: &str) {
         self.lock().mute.push(node.to_owned());
+    }
+
+    /// The nodes run on a kernel that has been up for this many seconds longer than the host's.
+    pub(crate) fn shift_clock(&self, seconds: i64) {
+        self.lock().clock_offset = seconds * 1_000_000_000;
+    }
+
+    /// All agents answer these calls with the error `out of file descriptors`.
+    pub(crate) fn refuse_calls(&self, matches: fn(&Call) -> bool) {
+        self.lock().refused_calls = Some(matches);
+    }
+
+    fn now(&self) -> Stamp {
+        let now = Stamp::now();
+        Stamp { mono: now.mono.saturating_add_signed(self.lock().clock_offset), ..now }
     }
 
     /// Nodes on which kubeadm was told to end.
@@ -223,8 +242,10 @@ impl One {
 
     async fn carry_out(&self, call: Call) {
         let failed = |why| CallResult::Failed { why };
+        let is_refused = self.nodes.lock().refused_calls.is_some_and(|matches| matches(&call));
         let last = match call {
-            Call::Hello => CallResult::Hello { version: env!("CARGO_PKG_VERSION").into(), now: Stamp::now() },
+            _ if is_refused => failed("out of file descriptors".to_owned()),
+            Call::Hello => CallResult::Hello { version: env!("CARGO_PKG_VERSION").into(), now: self.nodes.now() },
             Call::Run { argv, .. } if argv[0] == "kubeadm" => self.kubeadm(&argv).await,
             Call::Run { argv, .. } if argv.len() > 3 && argv[0] == "sh" && argv[3] == "joinder" => self.script(&argv[2], &argv[4..]),
             Call::Run { argv, .. } => self.program(&argv).await,

@@ -1,0 +1,48 @@
+//! Checks that a node has the host's monotonic clock, because times of both are subtracted.
+
+use std::time::Duration;
+
+use thiserror::Error;
+
+use crate::sys::clock::{Stamp, human};
+
+/// The processors of one machine may disagree slightly about the time.
+const TOLERANCE: Duration = Duration::from_millis(10);
+
+/// A node has another monotonic clock than this process.
+#[derive(Clone, Debug, Error)]
+#[error(
+    "the container engine has another clock than joinder: that of {node} differs by {}, so every measured time would be wrong\n\
+     hint: the engine runs on another machine or in a virtual machine, as with Docker Desktop or a forwarded socket. \
+     Run joinder on the engine's machine, or in its container image ({}/blob/main/docs/install.md#as-a-container)",
+    human(*offset),
+    env!("CARGO_PKG_REPOSITORY")
+)]
+pub struct ClockMismatch {
+    node: String,
+    /// The clocks differ by at least this much.
+    offset: Duration,
+}
+
+/// Checks a time that a node has read between two times of the host. A busy machine only moves these two apart, so it never causes a
+/// mismatch. Wall clocks are not compared: they can be set at any moment.
+pub(super) fn check_clock(node: &str, sent: Stamp, node_time: Stamp, received: Stamp) -> Result<(), ClockMismatch> {
+    let offset = sent.since(node_time).max(node_time.since(received));
+    if offset > TOLERANCE { Err(ClockMismatch { node: node.to_owned(), offset }) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_time_outside_of_the_call_is_a_mismatch() {
+        let at = |millis| Stamp::default().after(Duration::from_millis(millis));
+        let (sent, received) = (at(1_000), at(91_000));
+
+        for (node_time, offset) in [(1_000, None), (45_000, None), (91_005, None), (900, Some(100)), (91_100, Some(100))] {
+            let mismatch = check_clock("a", sent, at(node_time), received).err();
+            assert_eq!(mismatch.map(|mismatch| mismatch.offset.as_millis()), offset, "{node_time}");
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Decides whether the process that owns an object has ended. Several machines may share one engine.
+
+use jiff::Timestamp;
+
+use super::Container;
+use super::label::{self, Labels};
+use crate::sys::owner::{Liveness, Owner, Uncertainty, boot_time, machine_fingerprint};
+
+/// The states of a container without processes.
+const STOPPED_STATES: [&str; 4] = ["created", "exited", "stopped", "dead"];
+
+/// Whether the owner of an object with these labels still runs; `None` if it has no owner. `containers` must include all of that owner.
+pub fn owner_liveness(labels: &Labels, containers: &[Container]) -> Option<Liveness> {
+    let owner = labels.get(label::OWNER)?;
+    let is_active = |container: &Container| !STOPPED_STATES.contains(&container.state.as_str());
+    let has_active_container = containers.iter().filter(|container| container.labels.get(label::OWNER) == Some(owner)).any(is_active);
+
+    let machine = Machine { fingerprint: machine_fingerprint(), boot_time: boot_time() };
+    Some(machine.judge_owner(owner, labels, has_active_container))
+}
+
+/// The machine that this process runs on.
+struct Machine {
+    fingerprint: Option<String>,
+    boot_time: Option<Timestamp>,
+}
+
+impl Machine {
+    fn judge_owner(&self, owner: &str, labels: &Labels, has_active_container: bool) -> Liveness {
+        let Ok(owner) = owner.parse::<Owner>() else { return Liveness::Unknown(Uncertainty::Unidentified) };
+        let is_same_machine = labels.get(label::MACHINE).zip(self.fingerprint.as_ref()).map(|(theirs, ours)| theirs == ours);
+
+        // A clone may have our fingerprint, so the rest must fit a restart too, which stops all containers.
+        let has_restarted = is_same_machine == Some(true) && self.has_booted_after(labels) && !has_active_container;
+        match owner.liveness() {
+            Liveness::Unknown(Uncertainty::OtherKernel) if has_restarted => Liveness::Ended,
+            // Virtual machines that are resumed from one snapshot share their boot id.
+            Liveness::Ended if is_same_machine == Some(false) => Liveness::Unknown(Uncertainty::OtherKernel),
+            liveness => liveness,
+        }
+    }
+
+    fn has_booted_after(&self, labels: &Labels) -> bool {
+        let created = labels.get(label::CREATED).and_then(|time| time.parse::<Timestamp>().ok());
+        created.zip(self.boot_time).is_some_and(|(created, booted)| created < booted)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BEFORE_BOOT: &str = "2030-01-01T00:00:00Z";
+    const BOOT: &str = "2030-01-02T00:00:00Z";
+    const AFTER_BOOT: &str = "2030-01-03T00:00:00Z";
+    const UNKNOWN: Liveness = Liveness::Unknown(Uncertainty::OtherKernel);
+
+    fn machine(fingerprint: Option<&str>) -> Machine {
+        Machine { fingerprint: fingerprint.map(str::to_owned), boot_time: BOOT.parse().ok() }
+    }
+
+    fn labels(fingerprint: Option<&str>, created: &str) -> Labels {
+        let mut labels = label::of([(label::CREATED, created)]);
+        labels.extend(fingerprint.map(|fingerprint| (label::MACHINE.to_owned(), fingerprint.to_owned())));
+        labels
+    }
+
+    #[test]
+    fn another_boot_id_means_a_restart_only_if_everything_fits() {
+        for (ours, theirs, created, is_active, liveness) in [
+            (Some("a"), Some("a"), BEFORE_BOOT, false, Liveness::Ended),
+            (Some("a"), Some("a"), BEFORE_BOOT, true, UNKNOWN),
+            (Some("a"), Some("a"), AFTER_BOOT, false, UNKNOWN),
+            (Some("a"), Some("a"), "damaged", false, UNKNOWN),
+            (Some("a"), Some("b"), BEFORE_BOOT, false, UNKNOWN),
+            (Some("a"), None, BEFORE_BOOT, false, UNKNOWN),
+            (None, None, BEFORE_BOOT, false, UNKNOWN),
+        ] {
+            let judged = machine(ours).judge_owner("1@1@00000000@1", &labels(theirs, created), is_active);
+            assert_eq!(judged, liveness, "{ours:?} {theirs:?} {created} {is_active}");
+        }
+    }
+
+    #[test]
+    fn our_boot_id_is_enough_unless_the_machine_differs() {
+        let current = Owner::current().to_string();
+        let (_, rest) = current.split_once('@').expect("several parts");
+        let ended = format!("{}@{rest}", i32::MAX);
+
+        for (theirs, liveness) in [(None, Liveness::Ended), (Some("a"), Liveness::Ended), (Some("b"), UNKNOWN)] {
+            assert_eq!(machine(Some("a")).judge_owner(&ended, &labels(theirs, AFTER_BOOT), true), liveness, "{theirs:?}");
+        }
+    }
+}
