@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use super::{Ended, Exit, Failure, InvokedAs};
-use crate::report::harmless;
+use crate::report::printable;
 
 /// Shows why a command failed, and returns its exit code.
 pub(super) fn exit(ended: Ended) -> Exit {
@@ -24,5 +24,5 @@ pub(super) fn after_removal(left: &[String]) -> Exit {
 
 /// Writes one or more lines.
 pub(super) fn say(text: &str) {
-    let _ = writeln!(std::io::stderr().lock(), "{}", harmless(&InvokedAs::look().words(text)));
+    let _ = writeln!(std::io::stderr().lock(), "{}", printable(&InvokedAs::look().words(text)));
 }

@@ -12,6 +12,8 @@ use super::{
     migrate, parse, qualify, report, run, runs, schema, version, watch,
 };
 use crate::agent;
+use crate::report::printable;
+use crate::sys::secret;
 use crate::sys::wait::multiply_limits;
 
 /// logrus' names.
@@ -22,10 +24,11 @@ pub fn main() -> Exit {
     end_on_panic();
     let called = kinder::InvokedAs::look();
     let words: Vec<_> = std::env::args_os().collect();
+    secret::remember_from(&words.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>());
     let cli = match parse(&words) {
         Ok(cli) => cli,
         Err(e) => {
-            let shown = e.print();
+            let shown = print_parse_error(&e);
             let asked = matches!(e.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
             return called.exit(if asked && shown.is_ok() { Exit::Passed } else { Exit::BadCommandLine });
         }
@@ -38,6 +41,16 @@ pub fn main() -> Exit {
         runtime.shutdown_background();
         ended
     })))
+}
+
+/// Prints the help, or an error of the command line. That quotes the user's words, and loses its colours if they are not safe to show.
+fn print_parse_error(error: &clap::Error) -> io::Result<()> {
+    let text = error.to_string();
+    if error.use_stderr() && printable(&text) != text {
+        diag::say(text.trim_end());
+        return Ok(());
+    }
+    error.print()
 }
 
 /// kinder's warning for an invalid level. The level has no other effect.

@@ -32,13 +32,15 @@ pub(super) async fn nodes(name: &str, output: Output, called: InvokedAs) -> Ende
 }
 
 pub(super) async fn kubeconfig(name: &str, internal: bool) -> Ended {
-    show::write(&cluster::attach(&engine().await?, name, ATTACH).await?.kubeconfig(internal).await?)
+    show::verbatim(&cluster::attach(&engine().await?, name, ATTACH).await?.kubeconfig(internal).await?)
 }
 
 /// The examples that are part of joinder, or the text of one.
 pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
     if let Some(name) = name {
-        return show::write(&example(name).map_err(|hint| Exit::BadCommandLine.because(anyhow!("no example {}; {hint}", name.display())))?);
+        return show::verbatim(
+            &example(name).map_err(|hint| Exit::BadCommandLine.because(anyhow!("no example {}; {hint}", name.display())))?,
+        );
     }
     let summary = |text: &str| text.lines().find_map(|line| line.strip_prefix("summary: ")).unwrap_or_default().to_owned();
     let rows: Vec<_> = examples().into_iter().map(|(name, text)| [name, summary(&text)]).collect();

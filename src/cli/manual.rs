@@ -55,7 +55,7 @@ fn about(command: &Command) -> String {
 pub(super) fn completion(shell: Shell) -> Ended {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "joinder", &mut script);
-    show::write(&String::from_utf8_lossy(&script))
+    show::verbatim(&String::from_utf8_lossy(&script))
 }
 
 /// `joinder man DIR`: one page per command.

@@ -33,7 +33,7 @@ pub(super) fn migrate(args: &MigrateArgs) -> Ended {
         diag::say(&format!("note: {note}"));
     }
 
-    let Some(output) = args.output.as_ref().filter(|output| output.as_os_str() != "-") else { return show::write(&text) };
+    let Some(output) = args.output.as_ref().filter(|output| output.as_os_str() != "-") else { return show::verbatim(&text) };
     write_new_file(output, &text).map_err(|error| Exit::BadEnvironment.because(error))?;
     diag::say(&format!("wrote {file} in version 2 to {}", output.display()));
     Ok(Exit::Passed)

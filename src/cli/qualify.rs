@@ -106,7 +106,7 @@ pub(super) async fn qualify(args: QualifyArgs) -> Ended {
     if !args.merge.is_empty() {
         read(&mut comparison, &args.merge)?;
         let (page, finding) = comparison.page();
-        return show::write(&page).map(|_| exit(finding));
+        return show::document(&page).map(|_| exit(finding));
     }
     let signals = Signals::listen();
     let images = [node_image(comparison.version(Side::New), &signals).await?, node_image(comparison.version(Side::Old), &signals).await?];

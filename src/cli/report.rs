@@ -15,12 +15,12 @@ pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf], oth
             let why = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
             return Err(EnvironmentError(why.into()).into());
         }
-        return show::write(&merged.table);
+        return show::document(&merged.table);
     };
     if as_issue {
         let (text, doubts) = issue(dir)?;
         doubts.iter().for_each(warn);
-        return show::write(&text);
+        return show::document(&text);
     }
     let rebuilt = rebuild(dir)?;
     diag::say(rebuilt.summary.trim_matches('\n'));

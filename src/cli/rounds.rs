@@ -8,6 +8,7 @@ use super::args::{NodeArgs, RoundArgs};
 use super::{Exit, Failure, diag, files};
 use crate::report::{self, FailedCase, plain};
 use crate::runner::{Plan, Request};
+use crate::sys::secret::{MASK, mask};
 use crate::workflow::{Choice, example};
 
 /// Maximum number of rounds for `--until-fail` without a number.
@@ -66,7 +67,27 @@ pub(super) fn failed(dir: &Path, request: &Request, nodes: &NodeArgs) -> Result<
         let what = format!("that run used {lost}, this one does not, so that failures may not occur again. Its command was");
         diag::say(&format!("warning: {what}\n  {}", plain(command)));
     }
-    failed_cases.iter().map(|case| planned(case, dir, request)).collect()
+
+    let mut cases = Vec::new();
+    for (index, case) in failed_cases.iter().enumerate() {
+        // Cases that differ only in masked values are all planned with the first of them.
+        let is_alike = |other: &FailedCase| (&other.file, &other.choice, other.seed) == (&case.file, &case.choice, case.seed);
+        let is_planned = case.choice.iter().any(is_masked) && failed_cases[..index].iter().any(is_alike);
+        if !is_planned {
+            cases.extend(planned(case, dir, request)?);
+        }
+    }
+    Ok(cases)
+}
+
+fn is_masked((_, value): &(String, String)) -> bool {
+    value.contains(MASK)
+}
+
+/// Whether a case's matrix values are the recorded ones, as far as masks let one see.
+fn has_choice(plan: &Plan, recorded: &[(String, String)]) -> bool {
+    let masked = plan.choice.iter().map(|(name, value)| (name.clone(), mask(value).into_owned()));
+    plan.choice == recorded || masked.eq(recorded.iter().cloned())
 }
 
 /// Options that change what runs in the nodes.
@@ -82,7 +103,7 @@ pub(super) fn options(nodes: &NodeArgs) -> [(&'static str, Option<String>); 6] {
     ]
 }
 
-fn planned(case: &FailedCase, dir: &Path, request: &Request) -> Result<Seeded, Failure> {
+fn planned(case: &FailedCase, dir: &Path, request: &Request) -> Result<Vec<Seeded>, Failure> {
     let wrong = |why: String| {
         Failure(Exit::BadFile, format!("error: --rerun-failed {}: {}", dir.display(), plain(&format!("case {}: {why}", case.name))))
     };
@@ -93,16 +114,23 @@ fn planned(case: &FailedCase, dir: &Path, request: &Request) -> Result<Seeded, F
     if !file.is_file() && example(file).is_err() {
         return Err(wrong(format!("{} is not a file", case.file)));
     }
-    let choice = (!case.choice.is_empty()).then(|| Choice(case.choice.clone()));
-    let vars =
-        case.vars.iter().filter(|(name, _)| !request.vars.iter().any(|(given, _)| given == name)).chain(&request.vars).cloned().collect();
+
+    let is_given = |name: &String| request.vars.iter().any(|(given, _)| given == name);
+    let mut vars: Vec<_> = case.vars.iter().filter(|(name, _)| !is_given(name)).cloned().collect();
+    if let Some((name, _)) = vars.iter().find(|var| is_masked(var)) {
+        let why = format!("the value of {name} is a secret, and was not recorded; give it again with --var {name}=VALUE");
+        return Err(Failure(Exit::BadCommandLine, format!("error: --rerun-failed {}: {why}", dir.display())));
+    }
+    vars.extend(request.vars.iter().cloned());
+
+    let visible: Vec<_> = case.choice.iter().filter(|pair| !is_masked(pair)).cloned().collect();
+    let choice = (!visible.is_empty()).then_some(Choice(visible));
     let request = Request { cases: choice.into_iter().collect(), vars, ..request.clone() };
     let each = files::load(&[case.file.clone().into()], &request)?;
-    let mut plans = each.into_iter().flat_map(|(_, loaded)| loaded.plans);
-    match (plans.next(), plans.next()) {
-        (Some(plan), None) if plan.choice == case.choice => Ok((Arc::new(plan), case.seed)),
-        _ => Err(wrong(format!("{} no longer has this case", case.file))),
-    }
+
+    let plans = each.into_iter().flat_map(|(_, loaded)| loaded.plans).filter(|plan| has_choice(plan, &case.choice));
+    let plans: Vec<Seeded> = plans.map(|plan| (Arc::new(plan), case.seed)).collect();
+    if plans.is_empty() { Err(wrong(format!("{} no longer has this case", case.file))) } else { Ok(plans) }
 }
 
 #[cfg(test)]

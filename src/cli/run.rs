@@ -20,6 +20,7 @@ use crate::runner::{Artifacts as Place, CaseResult, Language, Plan, Request};
 use crate::step::World;
 use crate::sys::clock::Stamp;
 use crate::sys::own::Cost;
+use crate::sys::secret::mask;
 use crate::sys::shell::{self, quoted};
 use crate::sys::wait::multiply_limits;
 use crate::sys::{env, random};
@@ -311,7 +312,8 @@ fn repeat(args: &RunArgs, style: OutputStyle, turn: &ScheduledCase) -> String {
     for (name, value) in rounds::options(&args.nodes) {
         option(name, value);
     }
-    shell::line(&words)
+    let masked: Vec<String> = words.iter().map(|word| mask(word).into_owned()).collect();
+    shell::line(&masked)
 }
 
 /// The case's folder in the run's folder if there are several cases: its index and a safe form of its name.
@@ -320,6 +322,10 @@ fn folder(at: usize, of: usize, turn: &ScheduledCase) -> String {
         return String::new();
     }
     let safe = |c: char| if c.is_ascii_alphanumeric() || "-_.=".contains(c) { c } else { '_' };
-    let name: String = turn.name().chars().map(safe).take(100).collect();
+    let mut name: String = mask(&turn.name()).chars().map(safe).take(100).collect();
+    // The bus must not take `token=_redacted_` for a secret: its listeners would use another folder.
+    if mask(&name) != name {
+        name = name.replace('=', "-");
+    }
     format!("{:0width$}-{name}", at + 1, width = of.to_string().len().max(2))
 }

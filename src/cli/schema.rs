@@ -9,5 +9,5 @@ use crate::sys::packed::packed;
 
 pub(super) fn schema() -> Ended {
     let schema = packed!("schema/workflow.v2.json").text().context("cannot unpack the schema from joinder");
-    show::write(&schema.map_err(|error| Exit::Unexpected.because(error))?)
+    show::verbatim(&schema.map_err(|error| Exit::Unexpected.because(error))?)
 }

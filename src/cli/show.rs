@@ -8,6 +8,8 @@ use anyhow::Context;
 use serde_json::Value;
 
 use super::{Ended, Exit, Output};
+use crate::report::{harmless, harmless_json, printable};
+use crate::sys::secret::mask_json;
 
 /// Prints rows in the requested format; the first column is the name.
 pub(super) fn rows<const N: usize>(output: Output, head: [&str; N], rows: Vec<[String; N]>, all: &Value) -> Ended {
@@ -21,7 +23,7 @@ pub(super) fn data(output: Output, names: &str, text: &str, all: &Value) -> Ende
         Output::Name => write(names),
         Output::Table => write(text),
         Output::Json => json(all),
-        Output::Yaml => write(&serde_saphyr::to_string(all).context("cannot write YAML")?),
+        Output::Yaml => document(&serde_saphyr::to_string(&mask_json(all)).context("cannot write YAML")?),
     }
 }
 
@@ -37,11 +39,21 @@ fn table<const N: usize>(head: [&str; N], mut rows: Vec<[String; N]>) -> String 
 
 /// JSON, indented.
 pub(super) fn json(data: &Value) -> Ended {
-    write(&format!("{data:#}\n"))
+    verbatim(&harmless_json(&format!("{:#}\n", mask_json(data))))
 }
 
-/// Writes text unchanged.
+/// Writes text for people, without secrets and without commands for a terminal or a CI system.
 pub(super) fn write(text: &str) -> Ended {
+    verbatim(&printable(text))
+}
+
+/// Writes Markdown or YAML whose values were masked and quoted: masking the whole could break its syntax.
+pub(super) fn document(text: &str) -> Ended {
+    verbatim(&harmless(text))
+}
+
+/// Writes a file that the user has asked for, such as a kubeconfig, unchanged.
+pub(super) fn verbatim(text: &str) -> Ended {
     // Not through `Stdout`, which ignores errors on a closed descriptor.
     let out = io::stdout().as_fd().try_clone_to_owned().map(File::from);
     written(out.and_then(|mut out| out.write_all(text.as_bytes())))

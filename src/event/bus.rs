@@ -1,4 +1,7 @@
 //! The event bus: all listeners get the same events in the same order, and the state always includes the last one.
+//!
+//! Listeners, which write all output, get events without secrets. The state and the watchers get them unchanged, so that masking cannot
+//! change a verdict.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -31,7 +34,7 @@ impl Bus {
         Self::default()
     }
 
-    /// All events from now on. Unbounded, so that a slow listener does not slow down the cluster being measured.
+    /// All events from now on, without secrets. Unbounded, so that a slow listener does not slow down the cluster being measured.
     pub fn subscribe(&self) -> mpsc::UnboundedReceiver<Entry> {
         let (tx, rx) = mpsc::unbounded_channel();
         self.stream().listeners.push(tx);
@@ -103,7 +106,11 @@ impl Stream {
             waiting.extend(self.state.apply(&entry));
             let state = &self.state;
             self.watchers.retain_mut(|watcher| watcher(&entry, state).map(|follow| waiting.extend(follow)).is_some());
-            self.listeners.retain(|listener| listener.send(entry.clone()).is_ok());
+
+            if !self.listeners.is_empty() {
+                let entry = entry.masked();
+                self.listeners.retain(|listener| listener.send(entry.clone()).is_ok());
+            }
         }
     }
 }
@@ -159,5 +166,22 @@ mod tests {
             });
         }
         assert_eq!(words, ["Etcd", "Founded", "Started", "seen", "later"]);
+    }
+
+    #[test]
+    fn listeners_get_no_secret_and_watchers_the_original() {
+        const TOKEN: &str = "onabus.0123456789abcdef";
+        let bus = Bus::new();
+        let mut events = bus.subscribe();
+        bus.watch(Box::new(|entry, _| {
+            let Event::KubeadmStarted { argv, .. } = &entry.event else { return None };
+            Some(vec![note(&format!("{} is the original: {}", argv[0], argv[0] == TOKEN))])
+        }));
+
+        bus.publish(Event::KubeadmStarted { node: "a".into(), argv: vec![TOKEN.into()] });
+
+        let mut next = || events.try_recv().expect("an event").event;
+        assert!(matches!(next(), Event::KubeadmStarted { argv, .. } if argv == ["[redacted]"]));
+        assert!(matches!(next(), Event::Note { text } if text == "[redacted] is the original: true"));
     }
 }

@@ -11,6 +11,7 @@ mod node;
 mod notice;
 pub mod numbers;
 mod observation;
+mod secrets;
 mod span;
 mod state;
 pub mod upstream;

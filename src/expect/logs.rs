@@ -123,25 +123,28 @@ impl Expectation for Logs {
 
 fn verdict(component: &str, texts: &Texts, evidence: &[Evidence]) -> Judgement {
     let nobody = ["nobody searched".to_owned()];
-    let of = |wanted: &String| {
-        let found = evidence.iter().rev().find_map(|evidence| match evidence {
-            Evidence::Log { component: c, text, nodes, unread } if c == component && text == wanted => Some((&nodes[..], &unread[..])),
+    let all: Vec<&String> = texts.some.iter().chain(&texts.none).collect();
+    let of = |index: usize| {
+        let mut searches = evidence.iter().rev().filter_map(|evidence| match evidence {
+            Evidence::Log { component: c, text, nodes, unread } if c == component && text == all[index] => Some((&nodes[..], &unread[..])),
             _ => None,
         });
-        found.unwrap_or((&[], &nobody))
+        // In a record, different secrets are the same mask. Their searches are in the order of the texts.
+        let later_alike = all[index + 1..].iter().filter(|text| **text == all[index]).count();
+        searches.clone().nth(later_alike).or_else(|| searches.next()).unwrap_or((&[], &nobody))
     };
-    let each = |texts: &[String], found: Verdict, missing: Verdict| {
-        let one = |text: &String| match of(text) {
+    let each = |indexes: std::ops::Range<usize>, found: Verdict, missing: Verdict| {
+        let one = |index| match of(index) {
             ([], []) => missing,
             ([], _) => Verdict::Inconclusive,
             _ => found,
         };
-        texts.iter().map(one).max()
+        indexes.map(one).max()
     };
-    let some = each(&texts.some, Verdict::Pass, Verdict::Fail);
-    let none = each(&texts.none, Verdict::Fail, Verdict::Pass);
-    let saw = texts.some.iter().chain(&texts.none).map(|text| {
-        let (nodes, unread) = of(text);
+    let some = each(0..texts.some.len(), Verdict::Pass, Verdict::Fail);
+    let none = each(texts.some.len()..all.len(), Verdict::Fail, Verdict::Pass);
+    let saw = all.iter().enumerate().map(|(index, text)| {
+        let (nodes, unread) = of(index);
         let on = if nodes.is_empty() { "on no node".to_owned() } else { format!("on {}", nodes.join(" ")) };
         let but = if unread.is_empty() { String::new() } else { format!(", not read: {}", unread.join("; ")) };
         format!("{text:?} {on}{but}")

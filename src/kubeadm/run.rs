@@ -128,7 +128,7 @@ impl Kubeadm {
 
     async fn follow(&self, node: &Node, argv: Vec<String>, follow: &mut Follow) -> Result<End, NodeError> {
         let mut process = node.agent().run(argv);
-        let mut redact = self.redact.lines();
+        let mut redact = self.redact.lines_to_judge();
         loop {
             let Some(output) = process.next_or_stop(&self.stop).await else { return Ok(End::Stopped) };
             match output? {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::rebuild::{RebuildError, events};
+use super::rebuild::{RebuildError, unmasked_events};
 use crate::event::Event;
 
 /// A case to be run again.
@@ -31,7 +31,7 @@ pub fn failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), Rebuil
     let path = || dir.join("events.jsonl");
     let mut open = BTreeMap::new();
     let (mut ended, mut began, mut of) = (None, BTreeSet::new(), 0);
-    let doubts = events(dir, |entry| match entry.event.clone() {
+    let doubts = unmasked_events(dir, |entry| match entry.event {
         Event::CaseStarted { index, of: all, case: name, file, choice, seed, vars, repeat, .. } => {
             began.insert(index);
             of = all;

@@ -2,12 +2,13 @@
 //!
 //! The runner reads commands from both streams of a step: `::name key=value::data` at the start of a line (after any spaces),
 //! and `##[name]data` anywhere in a line (`ActionCommand.cs` of actions/runner). Standard output is for data, so commands go
-//! to standard error, and text from other programs must not look like a command there.
+//! to standard error, and text from other programs must not look like a command on either.
 
 use std::fmt::Write;
 
 use super::frame;
 use super::junit::proof;
+use super::markdown::{code_block, markdown};
 use super::names;
 use super::tone::{one_line, plain};
 use crate::event::{Case, CaseEnd, INVARIANTS, Seen, State, Verdict};
@@ -51,7 +52,7 @@ pub(super) fn neutral(text: &str) -> String {
             _ => line,
         }
     };
-    text.split('\n').map(line).collect::<Vec<_>>().join("\n")
+    text.split_inclusive(['\n', '\r']).map(line).collect()
 }
 
 struct Problem {
@@ -109,6 +110,7 @@ pub(super) fn step_summary(run: &State) -> String {
         let _ = writeln!(text, "| {} | {} | {} | {took} |", markdown(name(case)), came_to(case.end()), case.tasks.len());
     }
     for case in run.done.iter().filter(|case| case.end() != CaseEnd::Passed) {
+        let length_before = text.len();
         let _ = write!(text, "\n#### {}\n\n", markdown(name(case)));
         for problem in problems(case) {
             let _ = writeln!(text, "- **{}** {}", markdown(&problem.title), markdown(&problem.text));
@@ -117,10 +119,11 @@ pub(super) fn step_summary(run: &State) -> String {
             let _ = writeln!(text, "- **left behind** {}", markdown(&case.left.join("; ")));
         }
         if let Some(command) = case.repeat() {
-            let _ = writeln!(text, "\nRun again: <code>{}</code>", markdown(command));
+            let _ = write!(text, "\nRun again:\n\n{}", code_block(command));
         }
         if text.len() > MOST {
-            text.truncate(text.floor_char_boundary(MOST));
+            // a cut within the case could leave its code block open
+            text.truncate(text.floor_char_boundary(MOST.min(length_before)));
             text += "\n\n… shortened; see the artifacts for the full list.\n";
             break;
         }
@@ -138,29 +141,11 @@ fn came_to(end: CaseEnd) -> &'static str {
     }
 }
 
-/// Escapes text for Markdown, also inside tables.
-pub(super) fn markdown(text: &str) -> String {
-    let mut all = String::new();
-    for c in plain(text).chars() {
-        match c {
-            '\n' => all += "<br>",
-            '<' => all += "&lt;",
-            '>' => all += "&gt;",
-            '&' => all += "&amp;",
-            // prevents links to users and issues
-            '@' => all += "&#64;",
-            '#' => all += "&#35;",
-            c if "\\`*_{}[]()!|~$".contains(c) => all.extend(['\\', c]),
-            c => all.push(c),
-        }
-    }
-    all
-}
-
 #[cfg(test)]
 mod tests {
     use super::super::script::{Script, run_of};
     use super::*;
+    use crate::sys::arbitrary::check_texts;
 
     #[test]
     fn no_line_of_anothers_is_a_command() {
@@ -197,5 +182,17 @@ mod tests {
     fn the_summary_is_a_table_and_what_failed() {
         insta::assert_snapshot!("github_summary_matrix", step_summary(&run_of(&Script::matrix())));
         insta::assert_snapshot!("github_summary_hostile", step_summary(&run_of(&Script::hostile())));
+    }
+
+    #[test]
+    fn no_text_becomes_a_command_or_leaves_one() {
+        check_texts(2_000, |text| {
+            let is_command = |line: &str| line.trim_start().starts_with("::") || line.contains("##[");
+            assert!(!neutral(text).split(['\n', '\r']).any(is_command), "{:?}", neutral(text));
+
+            let decoded = data(text).replace("%0A", "\n").replace("%25", "%");
+            assert_eq!(decoded, plain(text).replace("##[", "## ["));
+            assert!(!data(text).contains(['\n', '\r']) && !property(text).contains(['\n', '\r', ':', ',']));
+        });
     }
 }

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::github::markdown;
+use super::markdown::{code_block, code_cell, markdown};
 use super::rebuild::{RebuildError, events};
-use super::tone::{plain, unless_empty};
+use super::tone::unless_empty;
 use crate::event::{Case, CaseEnd, Entry, Event, FaultMoment, INVARIANTS, Moment, State, Verdict};
 use crate::sys::clock::{Stamp, human};
+use crate::sys::shell;
 
 /// How many of kubeadm's last lines are shown.
 const LINES: usize = 20;
@@ -77,7 +78,7 @@ impl Course {
                 }
                 return;
             }
-            Event::KubeadmStarted { node, argv } => (node.clone(), format!("`{}`", plain(&argv.join(" ")).replace('`', "'"))),
+            Event::KubeadmStarted { node, argv } => (node.clone(), code_cell(&shell::line(argv))),
             Event::KubeadmFinished { node, code, error, took, .. } => {
                 let took = human(*took);
                 let end = match (error, code) {
@@ -140,10 +141,10 @@ fn written(run: &State, case: &Case, course: &Course) -> String {
     }
     text += "\n#### How can we reproduce it (as minimally and precisely as possible)?\n\n| time | node | |\n|---|---|---|\n";
     for (at, node, what) in &course.rows {
-        let _ = writeln!(text, "| {} | {} | {} |", human(at.since(case.began)), short(node), case.without_cluster(what));
+        let _ = writeln!(text, "| {} | {} | {} |", human(at.since(case.began)), short(node), without_cluster(case, what));
     }
     if let Some(command) = case.repeat() {
-        let _ = writeln!(text, "\n[joinder]({}) repeats it: `{}`", env!("CARGO_PKG_REPOSITORY"), plain(command).replace('`', "'"));
+        let _ = write!(text, "\n[joinder]({}) repeats it:\n\n{}", env!("CARGO_PKG_REPOSITORY"), code_block(command));
     }
     let rounds = run.done.iter().chain(unfinished_failure(run));
     let rounds = rounds.filter(|round| round.base() == case.base() && matches!(round.end(), CaseEnd::Failed | CaseEnd::Passed));
@@ -151,17 +152,29 @@ fn written(run: &State, case: &Case, course: &Course) -> String {
     let _ = writeln!(text, "\n#### Anything else we need to know?\n\nIt failed in {failed} of {all} runs.");
     if let Some((node, lines)) = course.failed.as_ref().and_then(|node| course.lines.get_key_value(node)) {
         let _ = writeln!(text, "\nThe last lines of kubeadm on {}:\n", short(node));
-        for line in lines {
-            let _ = writeln!(text, "    {}", plain(line).replace('\n', " "));
-        }
+        text += &code_block(&Vec::from(lines.clone()).join("\n"));
         text.push('\n');
     }
+    let _ = writeln!(text, "#### Kubernetes version\n\n{}", markdown(&describe_versions(run, case)));
+    text
+}
+
+/// Shortens the names of nodes in Markdown. A cluster's name with other characters is from an edited record, and could match markup.
+fn without_cluster(case: &Case, quoted: &str) -> String {
+    let shortened = case.without_cluster(quoted);
+    let markup = |text: &str| text.replace(|c: char| c.is_ascii_alphanumeric() || "-.".contains(c), "");
+    if markup(&shortened) == markup(quoted) { shortened } else { quoted.to_owned() }
+}
+
+fn describe_versions(run: &State, case: &Case) -> String {
+    if case.kubernetes.is_empty() && case.etcd.is_empty() {
+        return "Not recorded: the workflow only runs commands.".to_owned();
+    }
+
     let engine = run.about.as_ref().map(|(.., engine)| engine.as_str()).unwrap_or_default();
     let custom = unless_empty(", with a custom ", &case.custom.join(" and "), "");
     let etcd = unless_empty(", etcd ", &case.etcd, "");
-    let _ =
-        writeln!(text, "#### Kubernetes version\n\n{}{etcd}{custom}. Each node is a container in {}.", case.kubernetes, markdown(engine));
-    text
+    format!("{}{etcd}{custom}. Each node is a container in {engine}.", case.kubernetes)
 }
 
 #[cfg(test)]
@@ -219,5 +232,22 @@ mod tests {
             let text = issue_of(&events).expect("made").0;
             assert!(text.contains(wanted) && text.contains("The last lines of kubeadm"), "{text}");
         }
+    }
+
+    #[test]
+    fn versions_and_arguments_of_a_record_stay_text() {
+        let mut events = Script::failing().entries;
+        for entry in &mut events {
+            match &mut entry.event {
+                Event::CaseStarted { kubernetes, etcd, .. } => (*kubernetes, *etcd) = ("<b>1".into(), "\x1b[2J".into()),
+                Event::KubeadmStarted { argv, .. } => argv.push("a|`b".into()),
+                _ => {}
+            }
+        }
+
+        let text = issue_of(&events).expect("made").0;
+
+        assert!(!text.contains("<b>") && !text.contains('\x1b'), "{text}");
+        assert!(text.contains(r"| ``kubeadm init --config /kind/kubeadm.conf 'a\|`b'`` |"), "{text}");
     }
 }

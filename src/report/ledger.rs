@@ -13,12 +13,13 @@ use std::time::Duration;
 use jiff::{Timestamp, Unit};
 use serde::{Deserialize, Serialize};
 
-use super::github::markdown;
+use super::markdown::markdown;
 use super::rebuild::line;
 use super::rounds::{Outcome, Tally};
 use super::tone::shorten;
 use crate::event::{Case, INVARIANTS, State, Task, Verdict, Work};
 use crate::sys::file::{open_regular, replaceable};
+use crate::sys::secret::{self, MASK};
 
 /// Increase it if an older joinder would misread a line. New keys alone do not need that.
 const FORMAT: u32 = 1;
@@ -36,6 +37,9 @@ pub struct Entry {
     began: Timestamp,
     pub(super) workflow: String,
     pub(super) case: String,
+    /// The case's number in its run, if a mask in `case` may hide what tells it from another case.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    index: Option<usize>,
     pub(super) kubernetes: String,
     pub(super) etcd: String,
     pub(super) image: String,
@@ -93,6 +97,7 @@ impl Entry {
             began: case.began.wall.round(Unit::Second).unwrap_or(case.began.wall),
             workflow: workflow(Path::new(&case.file)),
             case: chosen.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "),
+            index: case.choice.iter().any(|(_, value)| value.contains(MASK)).then_some(case.index),
             kubernetes: case.kubernetes.clone(),
             etcd: case.etcd.clone(),
             image: case.image.clone(),
@@ -249,7 +254,7 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
                 is_empty = false;
                 let why = match parse(part, whole) {
                     Ok(round) => {
-                        let place = *places.entry((round.run.clone(), round.row(), round.round)).or_insert(rounds.all.len());
+                        let place = *places.entry((round.run.clone(), round.row(), round.round, round.index)).or_insert(rounds.all.len());
                         let Some(counted) = rounds.all.get_mut(place) else {
                             rounds.all.push(round);
                             continue;
@@ -275,7 +280,21 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
             }));
         }
     }
+
+    mask_rounds(&mut rounds.all);
     Ok(rounds)
+}
+
+/// Ledgers of joinder 0.2.0 may contain secrets.
+fn mask_rounds(rounds: &mut [Entry]) {
+    for round in rounds {
+        for (name, value) in round.case.split(' ').filter_map(|pair| pair.split_once('=')) {
+            secret::remember_variable(name, value);
+        }
+        if let Some(masked) = secret::masked(round) {
+            *round = masked;
+        }
+    }
 }
 
 /// Splits a line around each round in it: `cat` appends a ledger to the incomplete last line of another, and a crash can leave zeros.

@@ -4,6 +4,8 @@ use std::io::IsTerminal;
 
 use super::github;
 use crate::sys::env;
+use crate::sys::secret::mask;
+use crate::sys::terminal::plain;
 
 /// The program's environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -66,9 +68,19 @@ impl Reader {
     }
 }
 
-/// `text` for standard error, changed so that a CI system finds no command in it.
+/// `text` for either output stream, changed so that a CI system finds no command in it.
 pub fn harmless(text: &str) -> String {
     safe(text, Reader::look())
+}
+
+/// Text from anywhere, for either output stream: without secrets, and without commands for a terminal or a CI system.
+pub fn printable(text: &str) -> String {
+    harmless(&plain(&mask(text)))
+}
+
+/// JSON in which GitHub finds no command, with the same values. `##[` can only be in a string, and no line begins with `::`.
+pub fn harmless_json(json: &str) -> String {
+    json.replace("##[", r"##\u005b")
 }
 
 /// joinder's own lines, changed so that the CI system finds no command in them.

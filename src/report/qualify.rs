@@ -7,10 +7,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::differ::{ENOUGH, ROUNDS, Seen, compared, difference, failures};
-use super::github::markdown;
 use super::ledger::{self, Entry, Rounds};
+use super::markdown::{code_cell, code_span, markdown};
 use super::rounds::Outcome;
-use super::tone::one_line;
 use crate::expect::KNOWN_BAD;
 use crate::sys::shell;
 
@@ -60,7 +59,7 @@ impl Test {
     /// The command that repeats a round.
     fn command(&self, round: &Entry) -> String {
         let arguments = shell::line(&self.arguments(&round.kubernetes, &round.image));
-        format!("`joinder {}`", one_line(&arguments).replace('`', "'"))
+        format!("joinder {arguments}")
     }
 }
 
@@ -281,7 +280,7 @@ impl Comparison {
                 let _ = writeln!(text, "    - This is a known bug. Its report, cause or fix: <https://github.com/{path}>");
             }
         }
-        text.extend(errors.first().map(|(_, (round, _))| format!("  - Repeat it: {}\n", test.command(round))));
+        text.extend(errors.first().map(|(_, (round, _))| format!("  - Repeat it: {}\n", code_span(&test.command(round)))));
         text
     }
 
@@ -291,7 +290,7 @@ impl Comparison {
         for test in tests {
             let [new, old] = [Side::New, Side::Old].map(|side| self.seen(test, side).words());
             let old = if test.is_upgrade { "–" } else { &old };
-            let command = self.rounds(test, Side::New).next().map(|round| test.command(round)).unwrap_or_default();
+            let command = self.rounds(test, Side::New).next().map(|round| code_cell(&test.command(round))).unwrap_or_default();
             let _ = writeln!(text, "| {} | {new} | {old} | {command} |", test.title());
         }
         text
@@ -517,7 +516,7 @@ mod tests {
     #[test]
     fn the_name_of_an_image_cannot_end_its_command() {
         let page = comparison_of(&ledger(&[("join/parallel", NEW, Passes(1))]).replace("joinder/node", r"`\n# x")).page().0;
-        assert!(page.contains(r"--image ''\n# x:v1.37.3'`"), "{page}");
+        assert!(page.contains(r"| ``joinder run join/parallel --image $'`\n# x:v1.37.3'`` |"), "{page}");
     }
 
     #[test]

@@ -136,11 +136,16 @@ impl Doubts {
     }
 }
 
-/// Passes on each event of the run in `dir`, in order, and returns problems with the events. None of them is trusted.
+/// Passes on each event of the run in `dir`, in order and without secrets, and returns problems with the events. None of them is trusted.
 ///
 /// # Errors
 /// If the events cannot be used.
 pub fn events(dir: &Path, mut apply: impl FnMut(&Entry)) -> Result<Doubts, RebuildError> {
+    unmasked_events(dir, |entry| apply(&entry.masked()))
+}
+
+/// The same with the secrets that joinder 0.2.0 has recorded. Not for output.
+pub(super) fn unmasked_events(dir: &Path, mut apply: impl FnMut(Entry)) -> Result<Doubts, RebuildError> {
     let path = dir.join("events.jsonl");
     let failed = |e| RebuildError::Read(path.clone(), e);
     let mut reader = BufReader::new(open_regular(&path).map_err(failed)?);
@@ -167,7 +172,7 @@ pub fn events(dir: &Path, mut apply: impl FnMut(&Entry)) -> Result<Doubts, Rebui
                 {
                     return Err(RebuildError::Folder(path, folder.clone()));
                 }
-                apply(&told);
+                apply(told);
             }
             Err(_) if bytes.trim_ascii().is_empty() => {}
             Err(_) if !whole => torn = true,

@@ -10,7 +10,7 @@ use tokio::net::unix::pipe::Sender;
 use super::board::Board;
 use super::frame::Size;
 use super::live::Live;
-use super::mode::{Around, View, mode};
+use super::mode::{Around, View, harmless, harmless_json, mode};
 use super::tone::painted;
 
 /// Without a terminal, the full width is used.
@@ -51,13 +51,13 @@ impl Screen {
             Way::Live(live) => live.draw(painted(&board.lines(live.size()), self.colour)),
             Way::Json => {
                 let line = serde_json::to_string(board).map_err(io::Error::from)?;
-                write(&format!("{line}\n"))?;
+                write(&format!("{}\n", harmless_json(&line)))?;
             }
             Way::Blocks(last) => {
                 let essence = board.essence();
                 if last.as_ref() != Some(&essence) {
                     let gap = if last.is_some() { "\n" } else { "" };
-                    write(&format!("{gap}{}\n", painted(&board.lines(WIDE), self.colour)))?;
+                    write(&format!("{gap}{}\n", harmless(&painted(&board.lines(WIDE), self.colour))))?;
                     *last = Some(essence);
                 }
             }

@@ -1,6 +1,7 @@
-//! The colour of text, which characters are safe to show, and how much of it fits.
+//! The colour of text, and how much of it fits.
 
 use crate::event::Verdict;
+pub use crate::sys::terminal::plain;
 
 /// The style of a line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,43 +34,9 @@ pub(super) fn class(verdict: Verdict) -> &'static str {
     }
 }
 
-/// Makes all characters in `text` visible that could control a terminal, hide or reverse text, or that XML 1.0 does not
-/// allow. The text may come from files, nodes and programs. Line feeds are kept, tabs become spaces, and colours are left out.
-pub fn plain(text: &str) -> String {
-    without_colours(text).chars().fold(String::new(), |mut all, c| {
-        match c {
-            '\t' => all.push_str("    "),
-            '\n' => all.push(c),
-            _ if unseen(c) => all.extend(c.escape_default()),
-            _ => all.push(c),
-        }
-        all
-    })
-}
-
-fn without_colours(text: &str) -> String {
-    let mut parts = text.split("\x1b[");
-    let mut all = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let codes = part.trim_start_matches(|c: char| c.is_ascii_digit() || c == ';');
-        match codes.strip_prefix('m') {
-            Some(rest) => all.push_str(rest),
-            None => all.extend(["\x1b[", part]),
-        }
-    }
-    all
-}
-
-/// The same, on one line.
+/// [`plain`] text on one line.
 pub(super) fn one_line(text: &str) -> String {
     plain(text).replace('\n', "\\n")
-}
-
-/// Control characters, zero-width and direction marks, and code points that are not characters.
-fn unseen(c: char) -> bool {
-    let marks = matches!(c, '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}');
-    let more = matches!(c, '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}' | '\u{fffe}' | '\u{ffff}');
-    c.is_control() || marks || more
 }
 
 /// `text` with what belongs before and after it; nothing if it is empty.
@@ -132,18 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_commands_hides_or_is_no_character_becomes_visible() {
-        for (text, want) in [
-            ("\x1b[2Jcleared", "\\u{1b}[2Jcleared"),
-            ("a\rb\tc\0", "a\\rb    c\\u{0}"),
-            ("\x1b[0;37mCGROUPS\x1b[0m: \x1b[32menabled", "CGROUPS: enabled"),
-            ("two\nlines", "two\nlines"),
-            ("\u{202e}gpj.exe\u{200b}", "\\u{202e}gpj.exe\\u{200b}"),
-            ("\u{fffe}\u{9b}31m", "\\u{fffe}\\u{9b}31m"),
-            ("Zürich 東京", "Zürich 東京"),
-        ] {
-            assert_eq!(plain(text), want);
-        }
+    fn a_line_feed_becomes_visible_on_one_line() {
         assert_eq!(one_line("a\nb"), "a\\nb");
     }
 

@@ -57,7 +57,7 @@ impl Case {
             return Ok(None);
         }
         let request = Request { name: Some(plan.cluster.clone()), ..Request::default() };
-        let loaded = plans_of_text(Path::new(file), &plan.workflow.to_string(), &request, None).map_err(|problems| problems.to_string())?;
+        let loaded = plans_of_text(Path::new(file), &plan.workflow_text(), &request, None).map_err(|problems| problems.to_string())?;
         let invariants = |again: &Plan| Invariance::new(&again.invariants, plan.max_learners);
         Ok(loaded.plans.into_iter().next().map(|plan| Self {
             invariants: Some(invariants(&plan)),

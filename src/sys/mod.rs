@@ -2,6 +2,8 @@
 //!
 //! Knows nothing of containers, Kubernetes or etcd.
 
+#[cfg(test)]
+pub(crate) mod arbitrary;
 pub mod clock;
 pub mod env;
 pub mod file;
@@ -13,9 +15,11 @@ pub mod proc;
 pub mod process;
 pub mod random;
 pub mod redact;
+pub mod secret;
 pub mod shell;
 pub mod signal;
 pub mod stop;
+pub mod terminal;
 pub mod wait;
 mod word;
 

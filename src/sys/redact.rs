@@ -1,12 +1,11 @@
-//! Removes secrets from everything that is written: known ones, and texts that look like secrets.
+//! Removes secrets from the output of programs, which arrives line by line or in pieces.
 //!
 //! When in doubt, a text is removed: the mask shows that something was there.
 
 use base64::Engine;
-use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
+use base64::engine::general_purpose::STANDARD;
 
-/// Replaces a secret.
-pub const MASK: &str = "[redacted]";
+use super::secret::{MASK, in_base64, mask, mask_keys_in_line, mask_words, replace_known};
 
 /// Keys whose values are secret, as spelled in kubeconfigs, kubeadm's configuration, command lines and Secret objects.
 const KEYS: &[&str] = &[
@@ -33,8 +32,6 @@ const HELD: usize = 6 * 1024;
 const TRIES: usize = 24;
 /// The width of a PEM line (RFC 7468).
 const PEM_WIDTH: usize = 64;
-/// `-----BEGIN ` in base64.
-const PEM_IN_BASE64: &str = "LS0tLS1CRUdJTi";
 
 /// Replaces known secrets and texts that look like secrets.
 #[derive(Clone, Default)]
@@ -58,14 +55,19 @@ impl Redactor {
                     *before = ending(MASK, before);
                 }
             }
-            kept.push(lines.apply(line));
+            kept.push(mask(&lines.apply(line)).into_owned());
         }
         kept.concat()
     }
 
     /// Returns a redactor for text that arrives line by line.
     pub fn lines(&self) -> Lines<'_> {
-        Lines { secrets: &self.0, block: Block::None, held: String::new(), hidden: false }
+        Lines { secrets: &self.0, block: Block::None, held: String::new(), hidden: false, masks_variables: true }
+    }
+
+    /// The same for output that expectations search. It keeps the values of secret variables, which are masked when it is published.
+    pub fn lines_to_judge(&self) -> Lines<'_> {
+        Lines { masks_variables: false, ..self.lines() }
     }
 }
 
@@ -78,6 +80,8 @@ pub struct Lines<'a> {
     held: String,
     /// Whether the next piece continues a secret that was replaced.
     hidden: bool,
+    /// Whether the values of secret variables are replaced too.
+    masks_variables: bool,
 }
 
 /// The kind of PEM block that the last line belongs to.
@@ -135,8 +139,9 @@ impl Lines<'_> {
             Block::None if bare.len() == PEM_WIDTH && is_base64(bare) => return ending(MASK, line),
             _ => {}
         }
-        let known = self.secrets.iter().fold(line.to_owned(), |text, secret| text.replace(secret, MASK));
-        values(&words(&keys(&known)))
+        let line = if self.masks_variables { replace_known(line) } else { line.into() };
+        let known = self.secrets.iter().fold(line.into_owned(), |text, secret| text.replace(secret, MASK));
+        values(&mask_words(&mask_keys_in_line(&known)))
     }
 }
 
@@ -177,77 +182,10 @@ fn is_base64(text: &str) -> bool {
     !text.is_empty() && text.chars().all(in_base64)
 }
 
-fn in_base64(c: char) -> bool {
-    c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | '=')
-}
-
 /// `text` with the line ending of `line`.
 fn ending(text: &str, line: &str) -> String {
     let end = &line[line.trim_end_matches(['\n', '\r']).len()..];
     format!("{text}{end}")
-}
-
-/// Replaces keys inside one line, as in JSON and quoted strings. If the end of a key is missing, the rest of the line is replaced.
-fn keys(line: &str) -> String {
-    let mut out = String::new();
-    let mut rest = line;
-    while let Some(begin) = rest.find("-----BEGIN ") {
-        let Some(name) = rest[begin + 11..].find("-----") else { break };
-        let (head, body) = rest.split_at(begin + 11 + name + 5);
-        out.push_str(head);
-        rest = body;
-        if head.ends_with("PRIVATE KEY-----") {
-            let end = body.find("-----END ").unwrap_or(body.trim_end_matches(['\n', '\r']).len());
-            if end > 0 {
-                out.push_str(MASK);
-            }
-            rest = &body[end..];
-        }
-    }
-    out + rest
-}
-
-/// Replaces words that are secrets by themselves: bootstrap tokens, JSON web tokens, keys in base64.
-fn words(line: &str) -> String {
-    let ends_word = |c: char| !in_base64(c) && !matches!(c, '.' | '_' | '-');
-    let mut out = String::with_capacity(line.len());
-    for piece in line.split_inclusive(ends_word) {
-        let word = piece.trim_end_matches(ends_word);
-        let is_web_token = |at: &usize| word[*at..].len() >= 40 && word[*at..].matches('.').count() >= 2;
-        let key = word.find(PEM_IN_BASE64).filter(|at| holds_key(&word[*at..]));
-        let secret = if let Some(start) = key.or_else(|| word.find("eyJ").filter(is_web_token)) {
-            Some(start..word.len())
-        } else {
-            bootstrap_token(word).map(|start| start..start + 23)
-        };
-        match secret {
-            Some(secret) => out.extend([&piece[..secret.start], MASK, &piece[secret.end..]]),
-            None => out.push_str(piece),
-        }
-    }
-    out
-}
-
-/// The position of a bootstrap token, `[a-z0-9]{6}\.[a-z0-9]{16}`, in a word. It must not continue on either side.
-fn bootstrap_token(word: &str) -> Option<usize> {
-    let lower = |b: &u8| b.is_ascii_lowercase() || b.is_ascii_digit();
-    let bytes = word.as_bytes();
-    let fits = |dot: usize| {
-        let (id, secret) = (bytes.get(dot.checked_sub(6)?..dot)?, bytes.get(dot + 1..dot + 17)?);
-        let free = |b: Option<&u8>| b.is_none_or(|b| !lower(b));
-        let alone = free(dot.checked_sub(7).and_then(|at| bytes.get(at))) && free(bytes.get(dot + 17));
-        (alone && id.iter().all(lower) && secret.iter().all(lower)).then_some(dot - 6)
-    };
-    word.match_indices('.').find_map(|(dot, _)| fits(dot))
-}
-
-/// Whether a PEM block in base64 contains a private key, according to its first line.
-fn holds_key(base64: &str) -> bool {
-    let run = base64.chars().take_while(|c| in_base64(*c)).take(48).count();
-    let start = STANDARD_NO_PAD.decode(&base64[..run / 4 * 4]).unwrap_or_default();
-    let start = String::from_utf8_lossy(&start);
-    // Certificates are harmless. If the first line is cut off too early to tell, it counts as a key.
-    !start.contains("CERTIFICATE") && !start.contains("PUBLIC")
 }
 
 /// Replaces the values of [`KEYS`].

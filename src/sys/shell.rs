@@ -1,15 +1,45 @@
 //! Quoting for shells.
 
-/// The word, quoted if a shell would change it.
+use std::fmt::Write as _;
+
+use super::terminal::{is_invisible, plain};
+
+/// The word, quoted if a shell would change it. The result is one line that a terminal and a CI log show unchanged, so that it can be
+/// copied from there.
 pub fn quoted(word: &str) -> String {
-    let plain = !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c));
-    if plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+    let is_bare = !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c));
+    if is_bare {
+        word.to_owned()
+    } else if word.contains('\n') || word.contains("##[") || plain(word) != word {
+        quoted_with_escapes(word)
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
+/// `$'…'`, as in bash, zsh and POSIX.1-2024.
+fn quoted_with_escapes(word: &str) -> String {
+    let mut escaped = String::new();
+    for c in word.chars() {
+        match c {
+            '\\' | '\'' | '\n' | '\r' | '\t' => escaped.extend(c.escape_default()),
+            // GitHub's runner reads a command after `##[`
+            '[' if escaped.ends_with("##") => escaped.push_str(r"\x5b"),
+            _ if is_invisible(c) => {
+                for byte in c.to_string().bytes() {
+                    let _ = write!(escaped, r"\x{byte:02x}");
+                }
+            }
+            _ => escaped.push(c),
+        }
+    }
+    format!("$'{escaped}'")
 }
 
 /// A command as one line for display: of an argument with several lines, only the first is shown.
 pub fn short<'a>(argv: impl IntoIterator<Item = &'a String>) -> String {
     let word = |word: &String| match word.split_once('\n') {
-        Some((first, _)) => format!("'{first} …'"),
+        Some((first, _)) => quoted(&format!("{first} …")),
         None => quoted(word),
     };
     argv.into_iter().map(word).collect::<Vec<_>>().join(" ")
@@ -22,12 +52,30 @@ pub fn line(argv: &[String]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::process::Command;
+
     use super::*;
+    use crate::sys::arbitrary::check_texts;
 
     #[test]
     fn only_what_a_shell_would_change_is_quoted() {
         for (word, shown) in [("a-b/c=1,2", "a-b/c=1,2"), ("", "''"), ("a b", "'a b'"), ("it's", r"'it'\''s'"), ("$x", "'$x'")] {
             assert_eq!(quoted(word), shown);
         }
+    }
+
+    #[test]
+    fn bash_reads_any_word_back_from_the_terminal() {
+        let dir = tempfile::tempdir().expect("a folder");
+        check_texts(300, |text| {
+            // no argument of a process contains it
+            let word = text.replace('\0', "");
+            let shown = plain(&quoted(&word));
+            assert!(!shown.contains('\n') && !shown.contains("##["), "{shown}");
+
+            let script = format!("printf '<%s>' {shown}");
+            let output = Command::new("bash").args(["-c", &script]).current_dir(&dir).output().expect("bash starts");
+            assert_eq!(String::from_utf8_lossy(&output.stdout), format!("<{word}>"), "{script}");
+        });
     }
 }

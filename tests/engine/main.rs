@@ -17,6 +17,7 @@ mod inventory;
 mod load;
 mod nodes;
 mod repair;
+mod secrets;
 mod steps;
 mod stops;
 mod support;

@@ -15,6 +15,7 @@ use crate::engine::api::only_file;
 use crate::engine::label::{CREATED, ETCD, IMAGE, KUBERNETES};
 use crate::engine::{ContainerSpec, Fault, Image, Pulling, Runtime};
 use crate::sys::random;
+use crate::sys::shell::quoted;
 use crate::sys::stop::Stop;
 use crate::sys::wait::pause;
 
@@ -164,7 +165,7 @@ pub async fn named(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Say<'_>
             } else {
                 format!("use a node image that is there: {}", there.join(", "))
             };
-            let hint = format!("check the name; if the registry needs a login, run `docker pull {name}` first; or {hint}");
+            let hint = format!("check the name; if the registry needs a login, run `docker pull {}` first; or {hint}", quoted(name));
             Err(missing(&format!("image {name:?}"), &format!(", and it cannot be pulled: {why}"), &hint))
         }
         found => found,

@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use super::Step;
 use super::case::{self, Given};
 use super::types::Plan;
+use crate::sys::secret;
 use crate::workflow::expand::{self, Choice, Complete, Labels, Raw, Unknown};
 use crate::workflow::file::{self, Dialect, Node, Problem, Problems, Sources, Value};
 
@@ -87,7 +89,18 @@ pub(crate) fn plans_of_text(path: &Path, text: &str, request: &Request, other: O
             Loaded::default()
         }
     };
+    loaded.plans.iter().for_each(remember_secrets);
     if problems.is_empty() { Ok(loaded) } else { Err(Problems::new(sources, problems, loaded.partial)) }
+}
+
+/// What a plan names as secret is masked everywhere, also where the name is missing.
+fn remember_secrets(plan: &Plan) {
+    secret::remember_from(&plan.workflow);
+    for task in plan.all_tasks() {
+        if let Step::Cmd(cmd) = &task.step {
+            secret::remember_from(&cmd.args);
+        }
+    }
 }
 
 fn of_cases(path: &Path, mut whole: Complete, request: &Request, sources: &Sources, problems: &mut Vec<Problem>) -> Loaded {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::template;
 use super::{Labels, Unknown, Values};
+use crate::sys::secret;
 use crate::workflow::file::{Node, Place, Problem, Sources, Value};
 
 /// A var before its template is evaluated.
@@ -43,6 +44,10 @@ pub(crate) fn resolve(
     }
     for name in env.keys() {
         resolver.resolve("env", name);
+    }
+
+    for (name, value) in resolver.values.vars.iter().chain(resolver.values.env.iter().filter(|(name, _)| env.contains_key(*name))) {
+        secret::remember_variable(name, value);
     }
     resolver.values
 }

@@ -8,7 +8,7 @@ use joinder::cluster::Images;
 use joinder::cluster::node::Overrides;
 use joinder::engine::deadline::Deadline;
 use joinder::engine::label::{self, Labels, Lifetime};
-use joinder::event::{Bus, Event, Outcome};
+use joinder::event::{Bus, Entry, Event, Outcome};
 use joinder::fault::Faults;
 use joinder::kinder;
 use joinder::kubeadm::overrides::KubeadmOverrides;
@@ -98,6 +98,8 @@ pub(crate) fn numbered(mut plan: Plan) -> Plan {
 pub(crate) struct Ran {
     pub(crate) result: CaseResult,
     pub(crate) events: Vec<Event>,
+    /// The same with their numbers and times.
+    pub(crate) entries: Vec<Entry>,
     /// How long it took, in virtual time.
     pub(crate) took: Duration,
     /// What still carries the run's label some time later.
@@ -229,17 +231,18 @@ impl Rig {
         drop(world);
         tokio::time::sleep(after).await;
         events.close();
-        let mut told = Vec::new();
+        let mut entries = Vec::new();
         while let Some(next) = heard.recv().await {
-            told.push(next.event);
+            entries.push(next);
         }
+        let told: Vec<Event> = entries.iter().map(|entry| entry.event.clone()).collect();
         let mut finished: Vec<usize> =
             told.iter().filter_map(|e| if let Event::TaskFinished { index, .. } = e { Some(*index) } else { None }).collect();
         finished.sort_unstable();
         let all = plan.all_tasks().count();
         assert_eq!(finished, (1..=all).collect::<Vec<_>>(), "each task is told to be finished exactly once");
         let left = self.engine.holds(&[format!("{}={id}", label::RUN)]);
-        Ran { result, events: told, took, left, kubeconfig: std::fs::read_to_string(kubeconfig).ok() }
+        Ran { result, events: told, entries, took, left, kubeconfig: std::fs::read_to_string(kubeconfig).ok() }
     }
 }
 

@@ -1,10 +1,8 @@
 //! The output of an action: nodes' commands on standard output, joinder's messages on standard error.
 
-use std::io::Write;
-
 use tokio::sync::mpsc;
 
-use crate::cli::diag;
+use crate::cli::{diag, show};
 use crate::event::{Entry, Event};
 use crate::report;
 
@@ -20,13 +18,13 @@ pub(crate) async fn show(mut entry: mpsc::UnboundedReceiver<Entry>, several: boo
         if let Event::KubeadmLine { node, line, .. } | Event::Output { node, line, .. } = &entry.event {
             let node = if several { format!("{node}: ") } else { String::new() };
             // a reader that stops early (`| head`) must not stop the action
-            let _ = writeln!(std::io::stdout().lock(), "{node}{line}");
+            let _ = show::document(&format!("{node}{line}\n"));
         } else if let Event::KubeadmStarted { node, argv } = &entry.event {
             diag::say(&format!("{node} $ {}", crate::sys::shell::line(argv)));
         } else if let Some(line) = report::words(&entry) {
             let line = line.trim_start_matches(' ');
             if dry_run {
-                let _ = writeln!(std::io::stdout().lock(), "{line}");
+                let _ = show::write(&format!("{line}\n"));
             } else {
                 diag::say(line);
             }

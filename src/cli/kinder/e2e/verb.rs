@@ -13,7 +13,9 @@ use crate::cli::{Ended, EnvironmentError, Exit, Failure, Signals, diag, kinder, 
 use crate::cluster;
 use crate::engine::image::{arch, executable};
 use crate::engine::label;
+use crate::report::harmless;
 use crate::sys::process::{self, End, Pipe, Program};
+use crate::sys::secret::mask;
 use crate::sys::{env, shell};
 
 const WHERE: &str = "ginkgo and the test suite are searched for below --kube-root: in _output/bin, _output/dockerized/bin, _output/dockerized/go/bin,\n_output/local/bin, _output/local/bin/go, platforms/linux/ARCH, test/bin and the folder itself.\nThe newest one is used. If none is found, `make` builds it.";
@@ -217,7 +219,7 @@ async fn go(argv: &[String], dry_run: bool, signals: &Signals) -> Result<(), Fai
     let ran = process::run(&program, GRACE, &signals.stop, |pipe, line, more| {
         let end = if more { "" } else { "\n" };
         // the tests continue even if nobody reads their output
-        let _ = show::forward(pipe == Pipe::Err, format!("{line}{end}").as_bytes());
+        let _ = show::forward(pipe == Pipe::Err, harmless(&mask(&format!("{line}{end}"))).as_bytes());
     });
     let ran = ran.await;
     if !ran.leaked.is_empty() {

@@ -1,0 +1,16 @@
+//! Masks secrets in texts and data, by their shape and by the values that this process knows. `SECURITY.md` has the rules.
+//!
+//! Output that arrives in pieces first goes through `sys::redact`, because one secret may span several pieces.
+
+mod data;
+mod known;
+mod rules;
+mod shape;
+mod text;
+
+pub use data::{mask_json, masked, remember_from};
+pub use known::remember_variable;
+pub(super) use known::replace_known;
+pub use rules::MASK;
+pub(super) use shape::{in_base64, mask_keys_in_line, mask_words};
+pub use text::mask;
