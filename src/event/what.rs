@@ -195,7 +195,7 @@ pub enum Event {
         node: String,
         /// Exit code; `None` when it was killed.
         code: Option<i32>,
-        /// The last phase it entered.
+        /// The phase that its error names, or else the last one that it announced.
         phase: Option<String>,
         /// kubeadm's error message, if it failed.
         error: Option<String>,

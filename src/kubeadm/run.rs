@@ -3,7 +3,7 @@
 use thiserror::Error;
 use tokio::time::Instant;
 
-use crate::agent::Output;
+use crate::agent::{Output, Pipe};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::event::upstream::kubeadm;
 use crate::event::{Bus, Event};
@@ -12,6 +12,8 @@ use crate::sys::stop::Stop;
 
 /// How many lines are kept to find the error.
 const KEPT: usize = 400;
+/// The pieces of a line are joined until it has this many bytes.
+const LONGEST_LINE: usize = 256 << 10;
 
 /// Ended by a signal that joinder did not send.
 const KILLED: &str = "it was killed";
@@ -26,9 +28,9 @@ pub enum KubeadmError {
         command: String,
         /// The node.
         node: String,
-        /// The last phase it announced.
+        /// The phase that its error names, or else the last one that it announced.
         phase: String,
-        /// Its own error line, or its exit code.
+        /// Its own error, or its exit code.
         error: String,
     },
     /// It was stopped.
@@ -68,7 +70,7 @@ impl Kubeadm {
     /// Writes `config` to [`path::KUBEADM_CONFIG`] and runs `kubeadm COMMAND --config … ARGS`; a command may be several words.
     ///
     /// # Errors
-    /// [`KubeadmError`]; [`KubeadmError::Failed`] has kubeadm's own error line.
+    /// [`KubeadmError`]; [`KubeadmError::Failed`] has kubeadm's own error.
     pub async fn run(&self, node: &Node, command: &str, config: &str, args: &[&str]) -> Result<(), KubeadmError> {
         node.write(path::KUBEADM_CONFIG, 0o600, config.as_bytes()).await?;
         let mut all = vec!["--config", path::KUBEADM_CONFIG];
@@ -93,19 +95,19 @@ impl Kubeadm {
         let argv: Vec<String> = argv.map(str::to_owned).chain([format!("--v={}", self.level)]).collect();
         self.events.publish(Event::KubeadmStarted { node: node.name.clone(), argv: argv.clone() });
         let began = Instant::now();
-        let mut follow = Follow { lines: Vec::new(), phase: None };
+        let mut follow = Follow::default();
         let end = self.follow(node, argv, &mut follow).await;
         let code = match &end {
             Ok(End::Exited(code)) => *code,
             _ => None,
         };
-        let error = kubeadm::error(follow.lines.iter().map(String::as_str));
+        let error = kubeadm::error(&follow.lines).filter(|_| code != Some(0));
+        let phase = error.as_deref().and_then(kubeadm::failed_phase).map(str::to_owned).or(follow.phase);
         self.events.publish(Event::KubeadmFinished {
             node: node.name.clone(),
             code,
-            phase: follow.phase.clone(),
+            phase: phase.clone(),
             error: match &end {
-                Ok(End::Exited(Some(0))) => None,
                 Ok(End::Exited(None)) => error.clone().or_else(|| Some(KILLED.to_owned())),
                 _ => error.clone(),
             },
@@ -116,10 +118,10 @@ impl Kubeadm {
             End::Exited(Some(0)) => Ok(()),
             End::Stopped => Err(KubeadmError::Stopped { command, node }),
             End::Exited(code) => {
-                let phase = follow.phase.unwrap_or_else(|| "before the first".into());
+                let phase = phase.unwrap_or_else(|| "before the first".into());
                 let exit = code.map_or_else(
                     || KILLED.to_owned(),
-                    |c| format!("exit code {c}, last line: {}", follow.lines.last().map_or("", String::as_str)),
+                    |c| format!("exit code {c}, last line: {}", follow.lines.last().map_or("", |(_, line)| line)),
                 );
                 Err(KubeadmError::Failed { command, node, phase, error: error.unwrap_or(exit) })
             }
@@ -132,7 +134,7 @@ impl Kubeadm {
         loop {
             let Some(output) = process.next_or_stop(&self.stop).await else { return Ok(End::Stopped) };
             match output? {
-                Output::Line { seen, text, more, .. } => {
+                Output::Line { pipe, seen, text, more } => {
                     let line = redact.piece(&text, more);
                     // the raw line: the text that replaces a secret looks like a phase
                     if let Some(phase) = kubeadm::phase(&text).filter(|p| follow.phase.as_deref() != Some(p)) {
@@ -140,10 +142,7 @@ impl Kubeadm {
                         self.events.publish(Event::KubeadmPhase { node: node.name.clone(), seen, phase: phase.to_owned() });
                     }
                     self.events.publish(Event::KubeadmLine { node: node.name.clone(), seen, line: line.clone() });
-                    if follow.lines.len() == KEPT {
-                        follow.lines.remove(0);
-                    }
-                    follow.lines.push(line);
+                    follow.keep(pipe, line, more);
                 }
                 Output::Exited { .. } if process.is_stopped() => return Ok(End::Stopped),
                 Output::Exited { code, .. } => return Ok(End::Exited(code)),
@@ -152,9 +151,29 @@ impl Kubeadm {
     }
 }
 
+#[derive(Default)]
 struct Follow {
-    lines: Vec<String>,
+    lines: Vec<(Pipe, String)>,
+    /// The streams whose last line continues in their next piece.
+    unfinished: Vec<Pipe>,
     phase: Option<String>,
+}
+
+impl Follow {
+    /// Keeps a line, or a piece of a long one.
+    fn keep(&mut self, pipe: Pipe, piece: String, continues: bool) {
+        let is_rest = self.unfinished.contains(&pipe);
+        self.unfinished.retain(|other| *other != pipe);
+        self.unfinished.extend(continues.then_some(pipe));
+
+        match self.lines.iter_mut().rfind(|(other, _)| *other == pipe) {
+            Some((_, line)) if is_rest && line.len() < LONGEST_LINE => line.push_str(&piece),
+            _ => self.lines.push((pipe, piece)),
+        }
+        if self.lines.len() > KEPT {
+            self.lines.remove(0);
+        }
+    }
 }
 
 enum End {

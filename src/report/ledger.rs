@@ -24,8 +24,8 @@ use crate::sys::secret::{self, MASK};
 /// Increase it if an older joinder would misread a line. New keys alone do not need that.
 const FORMAT: u32 = 1;
 
-/// Maximum length of a reason; the run's artifacts contain the full text.
-const REASON: usize = 300;
+/// Maximum length of a reason: enough for the whole errors of many kubeadm commands.
+const REASON: usize = 64_000;
 
 /// A round of a case. The keys are described in `docs/results/rounds/README.md`.
 #[derive(Debug, Serialize, Deserialize)]
@@ -475,6 +475,9 @@ mod tests {
         let mut run = run_of(&Script::rounds());
         let case = &mut run.done[6];
         case.tasks[0].verdicts[0].judgement.saw = format!("4.3s{}; but the disk was slow", ", reader: 9 failed".repeat(30));
+        assert_eq!(reasons(case, Verdict::Inconclusive)[0].saw, case.tasks[0].verdicts[0].judgement.saw, "its middle is kept");
+
+        case.tasks[0].verdicts[0].judgement.saw.insert_str(4, &" ".repeat(REASON));
         let saw = &reasons(case, Verdict::Inconclusive)[0].saw;
         assert!(saw.starts_with("4.3s") && saw.ends_with("; but the disk was slow") && saw.chars().count() <= REASON, "{saw}");
     }

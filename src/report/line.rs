@@ -1,6 +1,7 @@
 //! One event as text, or nothing if it is not worth a line. Pure.
 
 use super::tone::{Tone, cut, unless_empty, verdict};
+use crate::event::upstream::kubeadm::failed_phase;
 use crate::event::{Case, CaseEnd, Entry, Event, FaultMoment, INVARIANTS, Moment, Outcome, Task, Verdict, Work};
 use crate::sys::clock::human;
 
@@ -54,7 +55,9 @@ pub(super) fn words(entry: &Entry, verbose: bool) -> Option<(Tone, String)> {
             detail(format!("    | {node}{}", line.replace('\n', " ")))?
         }
         Event::KubeadmFinished { node, error: Some(error), phase, .. } => {
-            (Tone::Bad, format!("  {node}: kubeadm failed in phase {}: {error}", phase.as_deref().unwrap_or("before the first")))
+            // older records have the last announced phase in `phase`
+            let phase = failed_phase(error).or(phase.as_deref()).unwrap_or("before the first");
+            (Tone::Bad, format!("  {node}: kubeadm failed in phase {phase}: {error}"))
         }
         Event::Member { id, name, moment, .. } => {
             let name = unless_empty(" (", name, ")");

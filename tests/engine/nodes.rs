@@ -50,9 +50,11 @@ async fn kubeadm_that_fails_on_one_node_does_not_stop_the_others() {
         assert_eq!(ran.result.failed.as_deref(), Some("join"));
         assert_eq!(
             ran.reason(),
-            format!("1 of 3 nodes did not join\n  kubeadm join failed on one-control-plane-2 in phase etcd: {error}"),
+            format!("1 of 3 nodes did not join\n  kubeadm join failed on one-control-plane-2 in phase etcd-join: {error}"),
             "{order}"
         );
+        let failed = |e: &Event| matches!(e, Event::KubeadmFinished { phase: Some(phase), code: Some(1), .. } if phase == "etcd-join");
+        assert!(ran.events.iter().any(failed), "{order}");
         let joined = |e: &Event| matches!(e, Event::KubeadmFinished { node, code: Some(0), .. } if node == "one-control-plane-3");
         assert!(ran.events.iter().any(joined), "{order}");
         assert_eq!(ran.left, [""; 0]);

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use crate::event::upstream::etcd::Refusal;
+use crate::event::upstream::kubeadm;
 use crate::sys::clock::Stamp;
 
 /// Last lines that are kept of a failed command.
@@ -66,6 +67,12 @@ impl KubeadmRun {
         self.code == Some(0)
     }
 
+    /// The phase that its error names, or else the last one that it announced.
+    pub fn phase(&self) -> Option<&str> {
+        let announced = self.phases.last().map(|(phase, _)| phase.as_str());
+        self.error.as_deref().and_then(kubeadm::failed_phase).or(announced)
+    }
+
     pub(super) fn line(&mut self, seen: Stamp, line: &str) {
         // the etcd client's JSON lines between kubeadm's lines only repeat what those say
         if line.starts_with('{') {
@@ -109,5 +116,14 @@ mod tests {
             run.line(Stamp::default(), line);
         }
         assert_eq!(run.tail, errors);
+    }
+
+    #[test]
+    fn the_phase_of_a_failure_is_the_one_that_kubeadm_names() {
+        let mut run = KubeadmRun { phases: vec![("kubelet-start".into(), Stamp::default())], ..KubeadmRun::default() };
+        assert_eq!(run.phase(), Some("kubelet-start"));
+
+        run.error = Some("error execution phase etcd-join: too many learner members".into());
+        assert_eq!(run.phase(), Some("etcd-join"));
     }
 }

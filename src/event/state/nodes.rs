@@ -110,8 +110,7 @@ impl Activity<'_> {
 impl fmt::Display for Activity<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self::Kubeadm(run) = self else { return f.write_str(if self.is_busy() { "boots" } else { "up" }) };
-        let phase = run.phases.last().map(|(phase, _)| phase.as_str());
-        match (run.ended, phase) {
+        match (run.ended, run.phase()) {
             (None, None) => write!(f, "{} begins", run.command),
             (None, Some(phase)) => write!(f, "{}: {phase}", run.command),
             (Some(_), _) if run.passed() => write!(f, "{} done", run.command),

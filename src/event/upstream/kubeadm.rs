@@ -1,5 +1,6 @@
 //! kubeadm's output: versions 1.30 to 1.37 with `--v=5`, unless noted otherwise. Paths are below `cmd/kubeadm/app/`.
 
+pub use super::kubeadm_error::{error, failed_phase, reason};
 use crate::event::SpanKind;
 
 /// Texts in kubeadm's lines, and the part of a join that begins with them.
@@ -31,24 +32,6 @@ pub fn phase(line: &str) -> Option<&str> {
     let inside = line.strip_prefix('[')?.split_once(']')?.0;
     let plain = !inside.is_empty() && inside.bytes().all(|b| b.is_ascii_lowercase() || b == b'-' || b == b'/');
     (plain && inside != "apiclient").then_some(inside)
-}
-
-/// kubeadm's own error: its last line `error: …` or `error execution phase …` (`util/error.go`); other lines with "error" are warnings and
-/// retries. Failed preflight checks (`[ERROR Port-6443]: …`) follow it.
-pub fn error<'a>(lines: impl DoubleEndedIterator<Item = &'a str> + Clone) -> Option<String> {
-    let last = lines.clone().rev().find(|line| line.starts_with("error: ") || line.starts_with(IN_PHASE))?;
-    let checks = lines.map(str::trim).filter(|line| line.starts_with("[ERROR "));
-    let checks: Vec<&str> = if last.contains("preflight") { checks.collect() } else { Vec::new() };
-    let last = last.strip_prefix("error: ").unwrap_or(last).trim_end_matches(':');
-    Some(std::iter::once(last).chain(checks).collect::<Vec<_>>().join("\n  "))
-}
-
-/// Precedes each error of a phase (`cmd/phases/workflow/runner.go`).
-const IN_PHASE: &str = "error execution phase ";
-
-/// An error without the phase that it occurred in.
-pub fn reason(error: &str) -> &str {
-    error.strip_prefix(IN_PHASE).and_then(|rest| rest.split_once(": ")).map_or(error, |(_, reason)| reason)
 }
 
 /// Whether an error only says that a wait timed out, but not what it waited for. The texts are from Go's `context` and `wait`.
@@ -107,28 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn failed_checks_are_part_of_the_error() {
-        let lines = [
-            "[preflight] Some fatal errors occurred:",
-            "	[ERROR FileAvailable--etc-kubernetes-manifests-etcd.yaml]: /etc/kubernetes/manifests/etcd.yaml already exists",
-            "[preflight] If you know what you are doing, you can make a check non-fatal with `--ignore-preflight-errors=...`",
-            "error: error execution phase preflight: preflight checks failed",
-        ];
-        let want = "error execution phase preflight: preflight checks failed\n  [ERROR FileAvailable--etc-kubernetes-manifests-etcd.yaml]: /etc/kubernetes/manifests/etcd.yaml already exists";
-        assert_eq!(error(lines.into_iter()).as_deref(), Some(want));
-    }
-
-    #[test]
-    fn the_error_line_is_found_above_its_stack() {
-        let lines = [
-            "[check-etcd] Checking",
-            "error execution phase etcd-join: error creating local etcd static pod manifest file: etcdserver: unhealthy cluster",
-            "k8s.io/kubernetes/cmd/kubeadm/app/cmd/phases/workflow.(*Runner).Run",
-            "	/x/runner.go:262",
-        ];
-        assert_eq!(error(lines.into_iter()).as_deref(), Some(lines[1]));
-        assert_eq!(error(["all well"].into_iter()), None);
-        assert_eq!(reason(lines[1]), "error creating local etcd static pod manifest file: etcdserver: unhealthy cluster");
+    fn a_timeout_is_recognised_after_its_phase() {
         assert!(is_only_a_timeout(reason("error execution phase etcd-join: timed out waiting for the condition")));
     }
 }

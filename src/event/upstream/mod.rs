@@ -2,3 +2,4 @@
 
 pub mod etcd;
 pub mod kubeadm;
+mod kubeadm_error;

@@ -193,7 +193,7 @@ fn step(task: &Task, case: &Case, run: &State, scale: Scale) -> Option<Value> {
         for run in state.kubeadm.iter().filter(|run| !run.passed()) {
             if during(run.began) {
                 let how = run.ended.map_or_else(|| "never ended".to_owned(), |at| format!("ended at {}", scale.time(at)));
-                let phase = run.phases.last().map_or("no phase", |(phase, _)| phase);
+                let phase = run.phase().unwrap_or("no phase");
                 let title = format!("kubeadm {} on {} {how}, in phase {phase}; its last lines", run.command, case.short(node));
                 tails.push(json!({"title": title, "lines": run.tail}));
             }
