@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -117,7 +119,8 @@ async fn register(node: &str, answers: &Answers) {
             }
         }
         if !ready && certificate.is_some() {
-            let path = format!("/api/v1/nodes/{node}");
+            let name = std::fs::read(KUBELET_CERTIFICATE).ok().and_then(|pem| node_name_in(&pem));
+            let path = format!("/api/v1/nodes/{}", name.as_deref().unwrap_or(node));
             let access = ACCESS.into_iter().find(|(kubeconfig, _)| Path::new(kubeconfig).exists());
             let (kubeconfig, server) = access.unwrap_or(ACCESS[0]);
             if let Ok((200, body)) = kube::get(kubeconfig, server, &path).await {
@@ -134,6 +137,15 @@ async fn register(node: &str, answers: &Answers) {
         }
         sleep(if ready { GLANCE } else { ASK }).await;
     }
+}
+
+/// The name of the Node object that a kubelet's certificate is for. It need not be the host name.
+fn node_name_in(pem: &[u8]) -> Option<String> {
+    let der = CertificateDer::from_pem_slice(pem).ok()?;
+    let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
+    let user = certificate.subject().iter_common_name().next()?.as_str().ok()?;
+
+    user.strip_prefix("system:node:").map(str::to_owned)
 }
 
 /// Is this Node object Ready?
@@ -169,5 +181,16 @@ mod tests {
         let is_ready = |node: &str| is_ready(&serde_json::from_str(node).unwrap_or_default());
         assert!(is_ready(&node("True")));
         assert!(!is_ready(&node("False")) && !is_ready("") && !is_ready("{}"));
+    }
+
+    #[test]
+    fn the_node_object_has_the_name_in_the_kubelets_certificate() {
+        use crate::agent::pki::{Authority, Leaf, Usage};
+
+        let (authority, _) = Authority::make("kubernetes").expect("made");
+        let issued = authority.issue(&Leaf::new("system:node:master-02.lab.example", Usage::Client)).expect("issued");
+
+        assert_eq!(node_name_in((issued.cert + &issued.key).as_bytes()).as_deref(), Some("master-02.lab.example"));
+        assert_eq!(node_name_in(b""), None);
     }
 }

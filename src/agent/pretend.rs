@@ -12,6 +12,7 @@ pub fn pretend(request: &str, publish: impl FnOnce(&[String])) -> String {
             publish(&argv);
             CallResult::Exited { code: Some(0), signal: None }
         }
+        Call::Get { path, .. } if path == "/api/v1/nodes" => CallResult::Answer { status: 200, body: r#"{"items":[]}"#.into() },
         Call::Get { .. } => CallResult::Answer { status: 200, body: String::new() },
         // an empty list: no member has to be removed or waited for
         Call::Members { .. } => CallResult::Members { members: Vec::new() },

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::node_objects::NodeObject;
 use super::running::Cluster;
-use crate::agent::{AgentError, Call, CallResult, is_ready};
+use crate::agent::{AgentError, Call, CallResult};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::sys::wait::{Attempt, Patience, wait};
 
@@ -58,15 +59,39 @@ impl Cluster {
         }
     }
 
-    /// Names of the nodes that are Ready and of those that are not, from the first API server that answers.
+    /// Names of the nodes that are Ready and of those that are not, from the first API server that answers. A Node object that belongs to
+    /// a container is listed with the name of the container.
     ///
     /// # Errors
     /// Why there is no such list.
     pub async fn ready_nodes(&self) -> Result<(Vec<String>, Vec<String>), String> {
+        let objects = self.node_objects().await?;
+        let container_of = |object: &NodeObject| {
+            let owns =
+                |node: &&Arc<Node>| NodeObject::of_container(&objects, &node.name, node.address).is_some_and(|o| o.name == object.name);
+            self.nodes.iter().find(owns)
+        };
+
+        let (mut ready, mut waiting) = (Vec::new(), Vec::new());
+        for object in &objects {
+            let name = container_of(object).map_or(&object.name, |node| &node.name).clone();
+            if object.is_ready { ready.push(name) } else { waiting.push(name) }
+        }
+        Ok((ready, waiting))
+    }
+
+    /// The name of a node in Kubernetes, which is also in the names of its static pods. Without a Node object, the container's name.
+    ///
+    /// # Errors
+    /// Why there is no list of Node objects.
+    pub async fn node_object_name(&self, node: &Node) -> Result<String, String> {
+        let objects = self.node_objects().await?;
+        Ok(NodeObject::of_container(&objects, &node.name, node.address).map_or(&node.name, |object| &object.name).clone())
+    }
+
+    async fn node_objects(&self) -> Result<Vec<NodeObject>, String> {
         let list: Value = serde_json::from_str(&self.ask_api("/api/v1/nodes").await?).map_err(|e| e.to_string())?;
-        let (ready, waiting): (Vec<_>, Vec<_>) = list["items"].as_array().ok_or("no list of nodes")?.iter().partition(|n| is_ready(n));
-        let names = |nodes: Vec<&Value>| nodes.iter().filter_map(|n| Some(n["metadata"]["name"].as_str()?.to_owned())).collect();
-        Ok((names(ready), names(waiting)))
+        Ok(NodeObject::parse_list(&list).ok_or("no list of nodes")?)
     }
 
     /// The first answer of an API server with status 200.

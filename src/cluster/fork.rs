@@ -231,7 +231,14 @@ impl Saved {
     /// Node objects are still Ready from before the restart, so only a renewed lease shows that a kubelet runs.
     async fn works(&self, cluster: &Cluster, started: Timestamp) -> Result<(), String> {
         let nodes = || self.nodes.iter().filter(|node| node.ready).map(|node| node.name.as_str());
-        for (namespace, name) in nodes().map(|name| ("kube-node-lease", name)).chain(LEADERS.map(|name| ("kube-system", name))) {
+        let mut objects = Vec::new();
+        for node in cluster.nodes.iter().filter(|node| nodes().any(|name| name == node.name)) {
+            objects.push(cluster.node_object_name(node).await?);
+        }
+
+        for (namespace, name) in
+            objects.iter().map(|name| ("kube-node-lease", name.as_str())).chain(LEADERS.map(|name| ("kube-system", name)))
+        {
             let lease = cluster.ask_api(&format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{name}")).await?;
             if renewed(&lease) < Some(started) {
                 return Err(format!("{name} has not renewed its lease"));
@@ -241,7 +248,8 @@ impl Saved {
             cluster.api_server(node).await.map_err(|why| format!("the API server of {}: {why}", node.name))?;
         }
         let dns: Value = serde_json::from_str(&cluster.ask_api(DNS_PODS).await?).map_err(|e| e.to_string())?;
-        let mut dns = dns["items"].as_array().into_iter().flatten().filter(|pod| nodes().any(|name| pod["spec"]["nodeName"] == name));
+        let mut dns =
+            dns["items"].as_array().into_iter().flatten().filter(|pod| objects.iter().any(|name| pod["spec"]["nodeName"] == *name));
         if !dns.all(|pod| is_ready_again(pod, self.time)) {
             return Err("CoreDNS is not ready".into());
         }

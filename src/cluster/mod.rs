@@ -17,6 +17,7 @@ mod kubeconfig;
 mod load_balancer;
 mod network;
 pub mod node;
+mod node_objects;
 pub mod observe;
 mod pick;
 mod planned;

@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::ask::member_list;
 use super::running::Cluster;
 use crate::cluster::node::{Node, Role};
+use crate::event::Member;
 
 /// Static pods of a control plane, in addition to etcd's.
 const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
@@ -35,8 +36,9 @@ impl Cluster {
             return Ok(());
         }
         let kubelet = Kubelet::of(node).await;
+        let name = self.node_object_name(node).await?;
         for component in COMPONENTS.into_iter().chain(self.has_member(node).then_some("etcd")) {
-            let pod = self.pod(component, node).await?;
+            let pod = self.pod(component, &name).await?;
             pod_is_ready(&pod, kubelet).map_err(|e| format!("{component}: {e}"))?;
         }
         if self.has_member(node) { is_voter(node).await } else { Ok(()) }
@@ -48,8 +50,9 @@ impl Cluster {
     /// What runs instead.
     pub async fn runs(&self, node: &Node, kubernetes: &str, etcd: Option<&str>) -> Result<(), String> {
         let etcd = etcd.filter(|_| self.has_member(node)).map(|tag| ("etcd", tag));
+        let name = self.node_object_name(node).await?;
         for (component, tag) in COMPONENTS.map(|component| (component, kubernetes)).into_iter().chain(etcd) {
-            let pod = self.pod(component, node).await?;
+            let pod = self.pod(component, &name).await?;
             let image = pod["status"]["containerStatuses"][0]["image"].as_str().unwrap_or_default();
             if !image.ends_with(&format!(":{tag}")) {
                 return Err(format!("{component} still runs {image:?}"));
@@ -63,7 +66,8 @@ impl Cluster {
     /// # Errors
     /// Why it is unknown.
     pub async fn kubelet_version(&self, node: &Node) -> Result<String, String> {
-        let body = self.ask_api(&format!("/api/v1/nodes/{}", node.name)).await?;
+        let name = self.node_object_name(node).await?;
+        let body = self.ask_api(&format!("/api/v1/nodes/{name}")).await?;
         let object: Value = serde_json::from_str(&body).map_err(|e| e.to_string())?;
         Ok(object["status"]["nodeInfo"]["kubeletVersion"].as_str().unwrap_or_default().to_owned())
     }
@@ -74,8 +78,8 @@ impl Cluster {
     }
 
     /// A static pod as an API server has it.
-    async fn pod(&self, component: &str, node: &Node) -> Result<Value, String> {
-        let body = self.ask_api(&format!("/api/v1/namespaces/kube-system/pods/{component}-{}", node.name)).await?;
+    async fn pod(&self, component: &str, node_object: &str) -> Result<Value, String> {
+        let body = self.ask_api(&format!("/api/v1/namespaces/kube-system/pods/{component}-{node_object}")).await?;
         serde_json::from_str(&body).map_err(|e| e.to_string())
     }
 }
@@ -113,8 +117,8 @@ fn pod_is_ready(pod: &Value, kubelet: Option<Kubelet>) -> Result<(), String> {
 /// Checks that the node's etcd member is a voter. It is asked itself, since it only answers once it serves clients.
 async fn is_voter(node: &Node) -> Result<(), String> {
     let members = member_list(node, ASK).await.map_err(|saw| format!("etcd: {saw}"))?;
-    match members.iter().find(|member| member.name == node.name) {
-        None => Err("etcd has no member of its name".into()),
+    match Member::of_node(&members, &node.name, node.address).filter(|member| member.started()) {
+        None => Err("etcd has no started member at its address".into()),
         Some(member) if member.learner => Err("its etcd member is a learner".into()),
         Some(_) => Ok(()),
     }

@@ -63,6 +63,12 @@ impl Member {
         self.peer_urls.iter().any(|url| address_of(url) == Some(address))
     }
 
+    /// A node's member in a list: by its peer address, because a member can have any name. If no member has that address, by the name
+    /// of the node's container.
+    pub fn of_node<'a>(members: &'a [Self], node: &str, address: Ipv4Addr) -> Option<&'a Self> {
+        members.iter().find(|member| member.is_at(address)).or_else(|| members.iter().find(|member| member.name == node))
+    }
+
     /// Its name, or its id while it has none.
     pub fn label(&self) -> String {
         if self.started() { self.name.clone() } else { self.id.to_string() }

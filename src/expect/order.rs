@@ -138,7 +138,7 @@ impl Point {
         let (node, window) = (seen.node(&self.node), seen.window);
         match self.what {
             What::Member(moment) => {
-                let lives = seen.state.lives.values().filter(|life| life.name == node).filter_map(|life| life.sight(moment));
+                let lives = seen.state.lives.values().filter(|life| life.is_on(&node)).filter_map(|life| life.sight(moment));
                 lives.filter(|sight| window.holds(sight.at)).min_by_key(|sight| sight.at)
             }
             What::Node(step) => {
@@ -178,10 +178,14 @@ mod tests {
     fn judged(promoted: u64, announced: Option<u64>, unsure: u64) -> (Verdict, String) {
         let mut record = ClusterState::default();
         let sight = |ms| Sight { at: at(ms), unsure: Duration::from_millis(unsure), seq: ms };
-        let second = Life { name: "joinder-control-plane-2".into(), node: None, moments: [(Moment::Promoted, sight(promoted))].into() };
+        let second = Life {
+            name: "master-2".into(),
+            node: Some("joinder-control-plane-2".into()),
+            moments: [(Moment::Promoted, sight(promoted))].into(),
+        };
         let third = Life {
-            name: "joinder-control-plane-3".into(),
-            node: None,
+            name: String::new(),
+            node: Some("joinder-control-plane-3".into()),
             moments: announced.map(|ms| (Moment::Announced, sight(ms))).into_iter().collect(),
         };
         record.lives = [(MemberId(2), second), (MemberId(3), third)].into();

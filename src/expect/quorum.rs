@@ -49,7 +49,7 @@ pub(super) fn downtimes(record: &ClusterState, from: Stamp, to: Stamp) -> Vec<(S
         let (begin, end) = (two[0], two[1]);
         let voters = voters(record, begin);
         let is_down = |id: &&MemberId| {
-            let name = record.lives.get(id).map(|life| life.name.as_str());
+            let name = record.lives.get(id).and_then(|life| life.node.as_deref());
             record
                 .downs
                 .iter()

@@ -136,7 +136,7 @@ fn situation(
     let list = settled.as_ref().ok().or_else(|| record.newest_list()).cloned().unwrap_or_default();
     let all: Vec<Asked> = asked.chain(down).collect();
     // the next node to join has no member yet, if there is such a node: its kubeadm counts
-    let stranger = nodes.iter().position(|node| !list.iter().any(|member| member.name == node.name));
+    let stranger = nodes.iter().position(|node| !Member::of_node(&list, &node.name, node.address).is_some_and(Member::started));
     let kubeadm = stranger.and_then(|at| facts.get(at)?.kubeadm.clone()).or_else(|| facts.iter().find_map(|facts| facts.kubeadm.clone()));
     Situation { kubeadm: kubeadm.unwrap_or_default(), list, settled: settled.map(drop), nodes: all, now }
 }

@@ -15,7 +15,7 @@ use super::upgrade::set_etcd;
 use super::{Ending, Needs, Result, RunStep, Shape, StepError, TaskContext, World, members};
 use crate::cluster::node::{Node, NodeError, Role};
 use crate::cluster::{Cluster, Empty, Topology, etcd_tag, look_up, select, status};
-use crate::event::{Event, MemberId, MemberStatus, NodeChange};
+use crate::event::{Event, Member, MemberId, MemberStatus, NodeChange};
 use crate::fault::FaultPoints;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -208,7 +208,7 @@ async fn voters(cluster: &Cluster) -> Result<Vec<Voter>> {
         return Err(StepError::Failed(format!("member {} is a learner; promote or remove it before a downgrade", learner.id)));
     }
     let mut all = Vec::new();
-    for node in cluster.with_member().filter(|node| members.iter().any(|member| member.name == node.name)) {
+    for node in cluster.with_member().filter(|node| Member::of_node(&members, &node.name, node.address).is_some_and(Member::started)) {
         let refused = |why: String| StepError::Failed(format!("a downgrade needs all members, but etcd of {}: {why}", node.name));
         all.push((node.clone(), status(node).await.map_err(refused)?));
     }

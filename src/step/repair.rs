@@ -98,7 +98,7 @@ pub(super) async fn one(world: &World, cluster: &Arc<Cluster>, node: &Node, stop
     let members = asked::members(&via).await.map_err(refused)?;
     let found = left_by(&members, &node.name, &address);
     if found == Residue::Voter
-        && let Some(why) = takes_quorum(cluster, &members, &node.name).await
+        && let Some(why) = takes_quorum(cluster, &members, node).await
     {
         return Err(refused(why));
     }
@@ -136,10 +136,11 @@ pub(super) async fn one(world: &World, cluster: &Arc<Cluster>, node: &Node, stop
 }
 
 /// Would the quorum be lost without this voter? More than half of the others must answer.
-async fn takes_quorum(cluster: &Cluster, members: &[Member], node: &str) -> Option<String> {
-    let others: Vec<&Member> = members.iter().filter(|member| !member.learner && member.name != node).collect();
-    let named = |name: &str| others.iter().any(|member| member.name == name);
-    let asked = cluster.with_member().filter(|node| named(&node.name)).map(async |node| crate::cluster::status(node).await.is_ok());
+async fn takes_quorum(cluster: &Cluster, members: &[Member], node: &Node) -> Option<String> {
+    let id_of = |node: &Node| Member::of_node(members, &node.name, node.address).map(|member| member.id);
+    let others: Vec<&Member> = members.iter().filter(|member| !member.learner && Some(member.id) != id_of(node)).collect();
+    let stays = |node: &&Arc<Node>| others.iter().any(|member| Some(member.id) == id_of(node));
+    let asked = cluster.with_member().filter(stays).map(async |node| crate::cluster::status(node).await.is_ok());
     let up = join_all(asked).await.into_iter().filter(|up| *up).count();
     let all = others.len();
     (up < etcd::quorum(all))

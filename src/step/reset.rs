@@ -130,7 +130,8 @@ pub(super) async fn delete_object(world: &World, cluster: &Cluster, node: &Node)
             continue;
         }
         let server = format!("https://{}:{}", other.address, path::API_PORT);
-        let deleted = other.script(DELETE_NODE, &[path::ADMIN_CONF, &server, &node.name], DELETE).await;
+        let name = cluster.node_object_name(node).await.map_err(|why| left(node, &format!("its Node object: {why}")))?;
+        let deleted = other.script(DELETE_NODE, &[path::ADMIN_CONF, &server, &name], DELETE).await;
         return deleted.map(drop).map_err(|e| left(node, &format!("its Node object: {e}")));
     }
     tell_unseen(world, node, "Node object");

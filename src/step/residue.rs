@@ -13,11 +13,11 @@ pub fn left_by(members: &[Member], node: &str, address: &str) -> Residue {
     }
 }
 
-/// Members are matched by name, or by address as long as they have no name.
+/// Members are matched by their peer URL, because they can have any name, or none. If no URL fits, by the container's name.
 pub(super) fn own<'a>(members: &'a [Member], node: &str, address: &str) -> Option<&'a Member> {
     let hosts = [address, node].map(|host| format!("//{host}:"));
     let there = |url: &String| hosts.iter().any(|host| url.contains(host));
-    members.iter().find(|member| member.name == node || member.peer_urls.iter().any(there))
+    members.iter().find(|member| member.peer_urls.iter().any(there)).or_else(|| members.iter().find(|member| member.name == node))
 }
 
 #[cfg(test)]

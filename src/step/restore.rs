@@ -33,6 +33,8 @@ const SETTLE: Duration = Duration::from_mins(3);
 /// Prints what a control plane has: an etcd member, and a backup of this time.
 const INSPECT: &str = r#"if [ -e /etc/kubernetes/manifests/etcd.yaml ] || [ -e "$2/etcd.yaml" ]; then echo member; fi
 if [ -e "$1" ]; then stat -c %Y "$1"; fi"#;
+/// Prints the name of the node's member, which kubeadm's configuration may have chosen.
+const MEMBER_NAME: &str = r#"cat /etc/kubernetes/manifests/etcd.yaml "$1/etcd.yaml" 2>/dev/null | sed -n 's/^ *- --name=//p' | tail -n 1"#;
 /// Writes the data of the backup into a new folder, with the program in etcd's image. A backup contains the cluster's CA, because each
 /// namespace has it in a `ConfigMap`.
 const UNPACK_BACKUP: &str = r#"set -eu
@@ -153,6 +155,12 @@ struct Found {
     backup: Option<u64>,
 }
 
+/// The name in the node's manifest of etcd; without one, the container's.
+async fn member_name(node: &Node) -> Result<String> {
+    let output = node.script(MEMBER_NAME, &[HELD], ASK).await.map_err(NodeError::from)?;
+    Ok(output.split_whitespace().next().unwrap_or(&node.name).to_owned())
+}
+
 struct Restoring<'a> {
     world: &'a World,
     cluster: &'a Arc<Cluster>,
@@ -177,14 +185,18 @@ impl Restoring<'_> {
 
     /// Writes the new data next to the old one, while etcd still runs: a bad backup changes nothing.
     async fn unpack(&self, nodes: &[Arc<Node>], backup: &[u8], bump_revision: bool) -> Result<()> {
-        let members: Vec<String> = nodes.iter().map(|node| format!("{}={}", node.name, peer_url(node.address))).collect();
+        let mut members = Vec::new();
+        for node in nodes {
+            members.push(format!("{}={}", member_name(node).await?, peer_url(node.address)));
+        }
         let members = members.join(",");
         // another token gives members and cluster other IDs, so that an old member cannot take part
         let token = format!("restored-{}", Stamp::now().wall.as_second());
         each("restore", nodes, false, self.stop, async |node| {
             node.write(COPY, 0o600, backup).await?;
             let url = peer_url(node.address);
-            let mut args = vec![COPY, NEW, HELD, "--name", &node.name, "--initial-cluster", &members, "--initial-cluster-token", &token];
+            let name = member_name(node).await?;
+            let mut args = vec![COPY, NEW, HELD, "--name", &name, "--initial-cluster", &members, "--initial-cluster-token", &token];
             args.extend(["--initial-advertise-peer-urls", &url]);
             if bump_revision {
                 args.extend(["--bump-revision", "1000000000", "--mark-compacted"]);

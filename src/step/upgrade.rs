@@ -361,7 +361,8 @@ impl Upgrading<'_> {
     async fn kubelet(&self, node: &Node, dir: &str) -> Result<()> {
         let kubectl = async |script: &str| {
             let from = self.cluster.serving().await.map_err(StepError::Failed)?;
-            self.script(from, script, &[path::ADMIN_CONF, &node.name], DRAIN_LIMIT).await
+            let name = self.cluster.node_object_name(node).await.map_err(StepError::Failed)?;
+            self.script(from, script, &[path::ADMIN_CONF, &name], DRAIN_LIMIT).await
         };
         if self.drain {
             kubectl(DRAIN).await?;

@@ -11,6 +11,7 @@ use super::{Needs, Result, RunStep, Shape, TaskContext, World};
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, Role};
 use crate::cluster::{Cluster, Empty, look_up, member_list, select};
+use crate::event::Member;
 use crate::sys::wait::{Attempt, Patience, pause, wait};
 use crate::sys::words;
 use crate::workflow::{Findings, Path, Pick, Selector, Span};
@@ -167,6 +168,7 @@ async fn voter(node: &Node) -> Result<(), String> {
     if !node.role.has_member() {
         return Err("a worker has no etcd member".into());
     }
-    let votes = member_list(node, ASK).await?.iter().any(|m| m.name == node.name && !m.learner);
+    let members = member_list(node, ASK).await?;
+    let votes = Member::of_node(&members, &node.name, node.address).is_some_and(|member| member.started() && !member.learner);
     if votes { Ok(()) } else { Err("its own list does not show it as a voter".into()) }
 }

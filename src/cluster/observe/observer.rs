@@ -98,10 +98,10 @@ impl Observer {
         self.events.state(|state| at(&state.cluster))
     }
 
-    /// Has a member of this name been promoted since then?
-    pub fn promoted(&self, name: &str, since: Stamp) -> bool {
+    /// Has a member of this node been promoted since then?
+    pub fn promoted(&self, node: &str, since: Stamp) -> bool {
         self.look(|cluster| {
-            let lives = cluster.lives.values().filter(|life| life.name == name);
+            let lives = cluster.lives.values().filter(|life| life.is_on(node));
             lives.filter_map(|life| life.sight(Moment::Promoted)).any(|sight| sight.at >= since)
         })
     }

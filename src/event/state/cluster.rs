@@ -27,7 +27,7 @@ pub struct Sight {
 pub struct Life {
     /// Its name, once it has one.
     pub name: String,
-    /// Its node, once that is known.
+    /// The name of its node's container, once that is known.
     pub node: Option<String>,
     /// When each moment was first seen on any member.
     pub moments: BTreeMap<Moment, Sight>,
@@ -37,6 +37,11 @@ impl Life {
     /// When a moment was first seen, if it was.
     pub fn sight(&self, moment: Moment) -> Option<Sight> {
         self.moments.get(&moment).copied()
+    }
+
+    /// Whether it belongs to this node.
+    pub fn is_on(&self, node: &str) -> bool {
+        self.node.as_deref() == Some(node)
     }
 
     /// When it became a voter.
@@ -159,12 +164,12 @@ impl ClusterState {
     /// The node whose member was the leader at that time, by the latest report before it.
     pub fn leader_at(&self, at: Stamp) -> Option<String> {
         let led = self.leaders.iter().filter(|led| led.at <= at && led.leader != MemberId(0)).max_by_key(|led| (led.term, led.at))?;
-        self.lives.get(&led.leader).map(|life| life.name.clone()).filter(|name| !name.is_empty())
+        self.lives.get(&led.leader)?.node.clone()
     }
 
     /// The moments of a node's latest member.
     pub fn moments(&self, node: &str) -> Option<&BTreeMap<Moment, Sight>> {
-        let own = self.lives.values().filter(|life| life.node.as_deref() == Some(node)).map(|life| &life.moments);
+        let own = self.lives.values().filter(|life| life.is_on(node)).map(|life| &life.moments);
         own.max_by_key(|moments| moments.values().map(|sight| sight.at).min())
     }
 
@@ -182,7 +187,7 @@ impl ClusterState {
     /// The nodes whose members are voters and have started.
     pub fn voting(&self) -> BTreeSet<String> {
         let votes = |life: &&Life| life.vote().is_some() && life.sight(Moment::Started).is_some() && life.sight(Moment::Removed).is_none();
-        self.lives.values().filter(votes).map(|life| life.name.clone()).collect()
+        self.lives.values().filter(votes).filter_map(|life| life.node.clone()).collect()
     }
 
     /// The nodes whose members are voters and answered the last sample.
@@ -258,10 +263,19 @@ impl ClusterState {
         all
     }
 
-    /// The node of a member, by the address of its peer URL: a member has no name before it has started.
+    /// The node of a member, by the address of its peer URL: a member can have any name, and has none before it has started.
     pub fn node_of(&self, member: &Member) -> Option<&str> {
-        let found = self.nodes.iter().find(|(_, node)| node.address.is_some_and(|address| member.is_at(address)));
-        found.map(|(name, _)| name.as_str())
+        let at_address = self.nodes.iter().filter(|(_, node)| node.address.is_some_and(|address| member.is_at(address)));
+        // a removed node may have had the same address
+        let best = at_address.max_by_key(|(name, node)| (**name == member.name, !node.gone));
+        best.map(|(name, _)| name.as_str())
+    }
+
+    /// The node of a member whose address may be unknown: else the node with its name, or the one on which it has answered.
+    pub(super) fn owner_of(&self, member: &Member) -> Option<&str> {
+        let by_name = || self.nodes.get_key_value(&member.name);
+        let by_answer = || self.nodes.iter().find(|(_, node)| node.last_status.as_ref().is_some_and(|status| status.id == member.id));
+        self.node_of(member).or_else(|| by_name().or_else(by_answer).map(|(name, _)| name.as_str()))
     }
 
     /// Whether the last `kubeadm join` on this node failed.

@@ -40,7 +40,8 @@ impl ClusterState {
             Event::Member { id, name, moment, seen } => {
                 let life = self.lives.entry(*id).or_default();
                 if !name.is_empty() {
-                    (life.name, life.node) = (name.clone(), Some(name.clone()));
+                    life.name.clone_from(name);
+                    life.node.get_or_insert_with(|| name.clone());
                 }
                 life.moments.entry(*moment).or_insert(Sight { at: *seen, unsure: FIRST_LIST, seq: entry.seq });
             }
@@ -73,7 +74,7 @@ impl ClusterState {
             }
             _ => {}
         }
-        if let Some(explained) = self.under_way.apply(entry) {
+        if let Some(explained) = self.under_way.apply(entry, &self.lives) {
             follow.extend(self.explain(&explained));
         }
         follow

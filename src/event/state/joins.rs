@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{Passage, Stretch};
+use super::{Life, Passage, Stretch};
 use crate::event::upstream::kubeadm;
-use crate::event::{Entry, EtcdWord, Event, Moment, Notice, Work};
+use crate::event::{Entry, EtcdWord, Event, MemberId, Moment, Notice, Work};
 
 /// A node's join, and whether it has succeeded.
 #[derive(Clone, Debug, Default)]
@@ -25,8 +25,8 @@ pub(super) type Explained = (String, Vec<Stretch>);
 
 impl Timeline {
     /// Applies an event; returns how a node's time was spent if the event completes its join.
-    pub(super) fn apply(&mut self, entry: &Entry) -> Option<Explained> {
-        self.note(entry);
+    pub(super) fn apply(&mut self, entry: &Entry, members: &BTreeMap<MemberId, Life>) -> Option<Explained> {
+        self.note(entry, members);
         let (node, failed) = match &entry.event {
             Event::KubeadmFinished { node, code, .. } => (node, *code != Some(0)),
             Event::Noticed { node, notice: Notice::NodeReady, .. } | Event::Worked { on: node, work: Work::Join, .. } => (node, false),
@@ -48,13 +48,13 @@ impl Timeline {
         Some((node.to_owned(), passage.stretches().into_iter().chain([whole]).collect()))
     }
 
-    fn note(&mut self, entry: &Entry) {
+    fn note(&mut self, entry: &Entry, members: &BTreeMap<MemberId, Life>) {
         if let Event::KubeadmStarted { node, argv } = &entry.event
             && argv.get(1).is_some_and(|command| command == "join")
         {
             self.ways.entry(node.clone()).or_default().passage.began.push(entry.at);
         }
-        let Some(way) = node_of(&entry.event).and_then(|node| self.ways.get_mut(node)) else { return };
+        let Some(way) = node_of(&entry.event, members).and_then(|node| self.ways.get_mut(node)) else { return };
         let passage = &mut way.passage;
         match &entry.event {
             Event::KubeadmLine { seen, line, .. } => {
@@ -78,16 +78,15 @@ impl Timeline {
 }
 
 /// The node that an event names, if the event can belong to a join.
-fn node_of(event: &Event) -> Option<&str> {
-    if let Event::KubeadmLine { node, .. }
-    | Event::KubeadmFinished { node, .. }
-    | Event::Noticed { node, .. }
-    | Event::Member { name: node, .. }
-    | Event::Worked { on: node, work: Work::Join, .. } = event
-    {
-        return Some(node);
+fn node_of<'a>(event: &'a Event, members: &'a BTreeMap<MemberId, Life>) -> Option<&'a str> {
+    match event {
+        Event::KubeadmLine { node, .. }
+        | Event::KubeadmFinished { node, .. }
+        | Event::Noticed { node, .. }
+        | Event::Worked { on: node, work: Work::Join, .. } => Some(node),
+        Event::Member { id, .. } => members.get(id)?.node.as_deref(),
+        _ => None,
     }
-    None
 }
 
 #[cfg(test)]
@@ -131,12 +130,12 @@ mod tests {
         for ends in [[joined("cp-2"), ready("cp-2", 5_000)], [ready("cp-2", 5_000), joined("cp-2")]] {
             let mut timeline = Timeline::default();
             for event in [started("cp-2"), line("cp-2", 100, "[certs] Generating"), finished("cp-2", 0)] {
-                assert!(timeline.apply(&entry(4_000, event)).is_none());
+                assert!(timeline.apply(&entry(4_000, event), &BTreeMap::new()).is_none());
             }
-            assert!(timeline.apply(&entry(5_000, ready("cp-9", 5_000))).is_none(), "somebody else's");
+            assert!(timeline.apply(&entry(5_000, ready("cp-9", 5_000)), &BTreeMap::new()).is_none(), "somebody else's");
             let [first, second] = ends;
-            assert!(timeline.apply(&entry(5_000, first)).is_none());
-            let (node, stretches) = timeline.apply(&entry(5_001, second)).expect("told");
+            assert!(timeline.apply(&entry(5_000, first), &BTreeMap::new()).is_none());
+            let (node, stretches) = timeline.apply(&entry(5_001, second), &BTreeMap::new()).expect("told");
             assert_eq!((node.as_str(), stretches.last().map(|whole| whole.took)), ("cp-2", Some(Duration::from_secs(1))));
             assert!(timeline.rest().is_empty());
         }
@@ -145,13 +144,13 @@ mod tests {
     #[test]
     fn a_failed_join_is_told_at_once_and_one_that_nobody_saw_ready_at_the_end() {
         let mut timeline = Timeline::default();
-        timeline.apply(&entry(0, started("cp-2")));
-        timeline.apply(&entry(0, started("cp-3")));
-        let (_, stretches) = timeline.apply(&entry(2_000, finished("cp-3", 1))).expect("told");
+        timeline.apply(&entry(0, started("cp-2")), &BTreeMap::new());
+        timeline.apply(&entry(0, started("cp-3")), &BTreeMap::new());
+        let (_, stretches) = timeline.apply(&entry(2_000, finished("cp-3", 1)), &BTreeMap::new()).expect("told");
         assert_eq!(stretches.iter().map(|s| s.kind).collect::<Vec<_>>(), [SpanKind::Preflight, SpanKind::Join]);
-        timeline.apply(&entry(3_000, finished("cp-2", 0)));
+        timeline.apply(&entry(3_000, finished("cp-2", 0)), &BTreeMap::new());
         assert!(timeline.rest().is_empty(), "its API server does not serve yet");
-        timeline.apply(&entry(3_100, joined("cp-2")));
+        timeline.apply(&entry(3_100, joined("cp-2")), &BTreeMap::new());
         assert_eq!(timeline.rest().len(), 1);
     }
 
@@ -159,7 +158,7 @@ mod tests {
     fn init_is_no_join() {
         let mut timeline = Timeline::default();
         let init = Event::KubeadmStarted { node: "cp-1".into(), argv: ["kubeadm", "init"].map(str::to_owned).into() };
-        timeline.apply(&entry(0, init));
-        assert!(timeline.apply(&entry(1, finished("cp-1", 1))).is_none());
+        timeline.apply(&entry(0, init), &BTreeMap::new());
+        assert!(timeline.apply(&entry(1, finished("cp-1", 1)), &BTreeMap::new()).is_none());
     }
 }

@@ -121,11 +121,12 @@ impl ClusterState {
         let sight = Sight { at: sample.seen, unsure, seq };
         let mut fresh = Vec::new();
         for member in list {
-            let owner = if member.started() { Some(member.name.clone()) } else { self.node_of(member).map(str::to_owned) };
+            let owner = self.owner_of(member).map(str::to_owned);
             let life = self.lives.entry(member.id).or_default();
             life.node = owner.or(life.node.take());
             if member.started() {
                 life.name.clone_from(&member.name);
+                life.node.get_or_insert_with(|| member.name.clone());
             }
             let first = if member.learner { Moment::Announced } else { Moment::Founded };
             let shown = [
@@ -268,5 +269,20 @@ mod tests {
         }
         assert!(record.newest_list().is_some_and(|list| !list.is_empty()), "the last known list");
         assert_eq!(ClusterState::default().newest_list(), None);
+    }
+
+    #[test]
+    fn a_member_with_a_name_of_its_own_belongs_to_the_node_at_its_address() {
+        let mut record = ClusterState::default();
+        record.node("cp-1").address = Some([10, 0, 0, 1].into());
+        let member = Member { id: MemberId(1), name: "master".into(), peer_urls: vec!["https://10.0.0.1:2380".into()], learner: false };
+        let status = Some(MemberStatus { id: member.id, leader: member.id, ..MemberStatus::default() });
+
+        for event in record.sample(1, "cp-1", &EtcdSample { members: Some(vec![member]), status, ..sample(&[]) }) {
+            record.apply(&crate::event::Entry { seq: 2, at: Stamp::now(), event });
+        }
+
+        assert_eq!(record.voting(), ["cp-1".to_owned()].into());
+        assert_eq!(record.leader_at(Stamp::now()).as_deref(), Some("cp-1"));
     }
 }

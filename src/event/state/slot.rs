@@ -20,7 +20,7 @@ fn describe(lives: &BTreeMap<MemberId, Life>, node: &str, wait: &Stretch) -> Str
     let (from, to) = (wait.began, wait.began.after(wait.took));
     let mut held: Vec<(Stamp, String, Duration)> = Vec::new();
     for (id, life) in lives {
-        let Some(announced) = life.sight(Moment::Announced).filter(|_| life.name != node) else { continue };
+        let Some(announced) = life.sight(Moment::Announced).filter(|_| !life.is_on(node)) else { continue };
         let end = life.sight(Moment::Promoted).or(life.sight(Moment::Removed)).map_or(to, |sight| sight.at);
         let took = end.min(to).since(announced.at.max(from));
         if !took.is_zero() {
@@ -45,7 +45,7 @@ mod tests {
 
     fn life(name: &str, announced: u64, promoted: Option<u64>) -> Life {
         let sight = |ms| Sight { at: at(ms), unsure: Duration::ZERO, seq: 1 };
-        let mut life = Life { name: name.into(), ..Life::default() };
+        let mut life = Life { name: name.into(), node: Some(name.into()), ..Life::default() };
         life.moments.insert(Moment::Announced, sight(announced));
         life.moments.extend(promoted.map(|ms| (Moment::Promoted, sight(ms))));
         life

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{ActionContext, Result};
 use crate::cluster::node::path;
-use crate::step::{Init, RunStep, TaskContext};
+use crate::step::{Init, RunStep, StepError, TaskContext};
 
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -20,7 +20,8 @@ pub(super) async fn init(context: &mut ActionContext) -> Result<()> {
     let stop = context.stop.clone();
     Init {}.run_alone(&mut context.world, &TaskContext::without_task(&stop)).await?;
     if context.workers().next().is_none() {
-        context.script(&first, UNTAINT, &[path::ADMIN_CONF, &first.name, TAINT], LIMIT).await?;
+        let name = context.cluster.node_object_name(&first).await.map_err(StepError::Failed)?;
+        context.script(&first, UNTAINT, &[path::ADMIN_CONF, &name, TAINT], LIMIT).await?;
     }
     if let Some(file) = &context.world.kubeconfig {
         context.note(format!("wrote the kubeconfig to {}", file.display()));

@@ -11,7 +11,7 @@ use super::{asked, program};
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, path};
 use crate::cluster::{Cluster, only, peer_url, status};
-use crate::event::{Event, MemberId, NodeChange, Work};
+use crate::event::{Event, Member, MemberId, NodeChange, Work};
 use crate::step::{Result, StepError, World};
 use crate::sys::clock::{Stamp, human};
 use crate::sys::stop::Stop;
@@ -151,7 +151,7 @@ async fn started(cluster: &Cluster, node: &Node) -> Result<(), String> {
     let mut said = Vec::new();
     for other in cluster.with_member() {
         match asked::members(other).await {
-            Ok(members) if members.iter().any(|member| member.name == node.name) => return Ok(()),
+            Ok(members) if Member::of_node(&members, &node.name, node.address).is_some_and(Member::started) => return Ok(()),
             Ok(_) => return Err(format!("the member list of {} does not contain its name", other.name)),
             Err(why) => said.push(why),
         }

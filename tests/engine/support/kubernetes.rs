@@ -27,6 +27,8 @@ pub(super) struct Kubernetes {
     store: Store,
     /// Pods that are not Ready.
     unready: BTreeSet<String>,
+    /// Nodes that have another name than their container, each with that name and its address.
+    renamed: BTreeMap<String, (String, Option<Ipv4Addr>)>,
 }
 
 impl Kubernetes {
@@ -59,9 +61,19 @@ impl Kubernetes {
     }
 
     pub(super) fn start(&mut self, node: &str) {
+        let name = self.name_of(node).to_owned();
         if let Some(member) = self.members.get_mut(node) {
-            node.clone_into(&mut member.name);
+            member.name = name;
         }
+    }
+
+    /// The node's member, Node object and static pods will have this name.
+    pub(super) fn rename(&mut self, node: &str, name: &str, address: Option<Ipv4Addr>) {
+        self.renamed.insert(node.to_owned(), (name.to_owned(), address));
+    }
+
+    fn name_of<'a>(&'a self, node: &'a str) -> &'a str {
+        self.renamed.get(node).map_or(node, |(name, _)| name)
     }
 
     /// A node's etcd begins; the first one of an etcd alone founds it with those that are named.
@@ -137,8 +149,9 @@ impl Kubernetes {
         self.apis.remove(node);
     }
 
-    pub(super) fn unregister(&mut self, node: &str) {
-        self.nodes.remove(node);
+    /// Deletes the Node object with this name.
+    pub(super) fn unregister(&mut self, name: &str) {
+        self.nodes = self.nodes.iter().filter(|node| self.name_of(node) != name).cloned().collect();
     }
 
     pub(super) fn is_registered(&self, node: &str) -> bool {
@@ -159,8 +172,14 @@ impl Kubernetes {
         if !self.apis.contains(node) {
             return Err("connection refused".into());
         }
-        let ready = |name: &String| json!({"metadata": {"name": name}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}});
+        let ready = |node: &String| {
+            let address = self.renamed.get(node).and_then(|(_, address)| *address);
+            let status =
+                json!({"addresses": [{"type": "InternalIP", "address": address}], "conditions": [{"type": "Ready", "status": "True"}]});
+            json!({"metadata": {"name": self.name_of(node)}, "status": status})
+        };
         match path {
+            _ if self.renamed.keys().any(|container| path.ends_with(container)) => Ok((404, "not found".into())),
             "/readyz" => Ok((200, "ok".into())),
             "/api/v1/nodes" => Ok((200, json!({"items": self.nodes.iter().map(ready).collect::<Vec<_>>()}).to_string())),
             _ if path.starts_with("/api/v1/nodes/") => {

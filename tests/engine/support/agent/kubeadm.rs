@@ -25,6 +25,8 @@ pub(crate) enum Script {
     WaitsForBalancer,
     /// `reset` ends well, but only warns that the member is still there.
     LeavesMember,
+    /// `join` gives the node this name.
+    Named(&'static str),
 }
 
 impl One {
@@ -79,7 +81,7 @@ impl One {
                 Some(1)
             }
             Script::Hangs | Script::Stubborn => std::future::pending().await,
-            Script::NoApi | Script::WaitsForBalancer | Script::LeavesMember => None,
+            Script::NoApi | Script::WaitsForBalancer | Script::LeavesMember | Script::Named(_) => None,
         }
     }
 
@@ -119,6 +121,9 @@ impl One {
 
     /// The phases before etcd's, etcd's, and those after it.
     async fn join(&self, script: Option<&Script>, [before, etcd, after]: [bool; 3]) -> i32 {
+        if let Some(Script::Named(name)) = script {
+            self.nodes.cluster(&self.node, |k| k.rename(&self.node, name, self.address));
+        }
         if before {
             if self.nodes.cluster(&self.node, |k| k.is_registered(&self.node)) {
                 let error = "error execution phase kubelet-start: a Node with this name and status \"Ready\" already exists in the cluster";
