@@ -67,6 +67,9 @@ pub enum Evidence {
         nodes: Vec<String>,
         /// Nodes whose log could not be read, each with the reason.
         unread: Vec<String>,
+        /// Whether the component has not run on any node, so that there was no log to search.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        never_ran: bool,
     },
     /// `lostWrites` and `staleReads`.
     Kept {

@@ -176,6 +176,9 @@ pub struct Usage {
 pub struct EtcdMetrics {
     /// Ids of the peers it is connected to (`etcd_network_active_peers`).
     pub active_peers: Vec<MemberId>,
+    /// Whether that metric is missing: the member has had no peer since it started, or the metric has another name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_active_peers: bool,
     /// Bytes sent to peers (`etcd_network_peer_sent_bytes_total`, summed).
     pub peer_sent: u64,
     /// Bytes received from peers (`etcd_network_peer_received_bytes_total`, summed).

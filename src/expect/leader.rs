@@ -79,7 +79,7 @@ impl Expectation for Leader {
         }
         let changes = pairs.len().saturating_sub(1);
         // without a report the leader is unknown: after a restart, a new term may begin before the member answers
-        let silent = !record.says_who_leads();
+        let silent = !record.says_who_leads(to);
         let reported = !pairs.is_empty();
         let verdict = Verdict::of(reported && !self.changes.holds(changes), reported && !silent);
         let name = |id: &MemberId| record.lives.get(id).map(|life| life.name.clone()).filter(|n| !n.is_empty()).unwrap_or(id.to_string());
@@ -115,7 +115,7 @@ mod tests {
 
     fn judged(record: &ClusterState, changes: usize, over: Over) -> (Verdict, String) {
         let wanted = Leader { changes: Compare::just(changes), over, when: None };
-        let judgement = test::judge(&wanted, record, (at(10), at(20))).remove(0);
+        let judgement = test::judge(&wanted, record, (at(10), at(15))).remove(0);
         (judgement.verdict, judgement.saw)
     }
 
@@ -147,6 +147,8 @@ mod tests {
         let joins = record(&[(1, 1, 2, 1), (12, 2, 1, 9), (13, 1, 2, 0), (14, 1, 2, 1)], 12);
         assert_eq!(judged(&joins, 0, Over::Step).0, Verdict::Pass);
         let earlier = record(&[(1, 1, 2, 1), (3, 1, 3, 1)], 30);
+        assert_eq!(judged(&earlier, 0, Over::Step).0, Verdict::Inconclusive, "no member has answered since");
+        let earlier = record(&[(1, 1, 2, 1), (3, 1, 3, 1), (14, 1, 3, 1)], 30);
         assert_eq!(judged(&earlier, 0, Over::Step).0, Verdict::Pass, "it was before the step");
         assert_eq!(judged(&earlier, 0, Over::Run).0, Verdict::Fail, "but in the run");
     }

@@ -1,5 +1,7 @@
 //! `logs`: texts that logs must or must not contain.
 
+mod search;
+
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -7,26 +9,13 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use self::search::{Search, SearchResult};
 use super::{Ask, Check, Expectation, Seen};
-use crate::agent::Output;
-use crate::cluster::node::Node;
 use crate::event::{Evidence, Judgement, Verdict};
-use crate::sys::wait::timeout;
 use crate::workflow::When;
 
-/// Time limit of one search in one node.
-const SEARCH: Duration = Duration::from_secs(20);
-/// Succeeds if the text is in a line that is not older than `$3`: in a static pod's log, where each line starts with containerd's
-/// timestamp, or in the kubelet's journal. Exit code 3 if there is no log.
-const SCRIPT: &str = r#"
-if [ "$1" = kubelet ]; then
-  journalctl --unit=kubelet --since="@$4" --output=cat --quiet | grep --quiet --fixed-strings -e "$2"
-  exit $((${PIPESTATUS[1]}))
-fi
-ls /var/log/pods/kube-system_"$1"-*/"$1"/*.log >/dev/null 2>&1 || exit 3
-cat /var/log/pods/kube-system_"$1"-*/"$1"/*.log | awk -v from="$3" '$1 >= from' | grep --quiet --fixed-strings -e "$2"
-exit $((${PIPESTATUS[2]}))
-"#;
+/// A running component is measured once a second.
+const MEASURED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Texts that logs must or must not contain.
 ///
@@ -40,7 +29,8 @@ exit $((${PIPESTATUS[2]}))
 ///       kubeadm: {none: [rpc not supported for learner]}
 /// ```
 ///
-/// Only lines since the start of the task count, from all nodes. Inconclusive if a log cannot be read and the other logs do not decide it.
+/// Only lines since the start of the task count, from all nodes. Inconclusive if a log cannot be read, is empty or has lost lines, and
+/// the other logs do not decide it. `none` is not applicable to kubeadm if joinder ran none in the task, and to the kubelet if none has ever run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Logs {
@@ -109,9 +99,12 @@ impl Expectation for Logs {
     async fn gather(&self, ask: &Ask<'_>) {
         for (component, texts) in self.each() {
             for text in texts.some.iter().chain(&texts.none) {
-                let (nodes, unread) =
-                    if component == "kubeadm" { (by_kubeadm(ask, text), Vec::new()) } else { in_nodes(ask, component, text).await };
-                ask.publish(Evidence::Log { component: component.to_owned(), text: text.clone(), nodes, unread });
+                let Matches { nodes, unread, never_ran } = if component == "kubeadm" {
+                    ask.seen(|seen| search_kubeadm(seen, text))
+                } else {
+                    search_nodes(ask, component, text).await
+                };
+                ask.publish(Evidence::Log { component: component.to_owned(), text: text.clone(), nodes, unread, never_ran });
             }
         }
     }
@@ -121,37 +114,64 @@ impl Expectation for Logs {
     }
 }
 
-fn verdict(component: &str, texts: &Texts, evidence: &[Evidence]) -> Judgement {
-    let nobody = ["nobody searched".to_owned()];
-    let all: Vec<&String> = texts.some.iter().chain(&texts.none).collect();
-    let of = |index: usize| {
-        let mut searches = evidence.iter().rev().filter_map(|evidence| match evidence {
-            Evidence::Log { component: c, text, nodes, unread } if c == component && text == all[index] => Some((&nodes[..], &unread[..])),
+/// Where a text is in the logs of one component.
+#[derive(Debug, Default)]
+struct Matches {
+    /// The nodes whose log contains it.
+    nodes: Vec<String>,
+    /// The logs that could not be read, each with the reason.
+    unread: Vec<String>,
+    /// There was no log to search.
+    never_ran: bool,
+}
+
+impl Matches {
+    /// The last search for a text, after skipping `later` ones.
+    fn from_evidence(all: &[Evidence], wanted_component: &str, wanted_text: &str, later: usize) -> Self {
+        let mut searches = all.iter().rev().filter_map(|evidence| match evidence {
+            Evidence::Log { component, text, nodes, unread, never_ran } if component == wanted_component && text == wanted_text => {
+                Some(Self { nodes: nodes.clone(), unread: unread.clone(), never_ran: *never_ran })
+            }
             _ => None,
         });
-        // In a record, different secrets are the same mask. Their searches are in the order of the texts.
-        let later_alike = all[index + 1..].iter().filter(|text| **text == all[index]).count();
-        searches.clone().nth(later_alike).or_else(|| searches.next()).unwrap_or((&[], &nobody))
-    };
-    let each = |indexes: std::ops::Range<usize>, found: Verdict, missing: Verdict| {
-        let one = |index| match of(index) {
-            ([], []) => missing,
-            ([], _) => Verdict::Inconclusive,
-            _ => found,
+
+        let search = searches.clone().nth(later).or_else(|| searches.next());
+        search.unwrap_or_else(|| Self { unread: vec!["nobody searched".to_owned()], ..Self::default() })
+    }
+
+    fn judge_some(&self) -> Verdict {
+        Verdict::of(self.nodes.is_empty() && self.unread.is_empty(), !self.nodes.is_empty())
+    }
+
+    fn judge_none(&self) -> Verdict {
+        if self.never_ran { Verdict::NotApplicable } else { Verdict::of(!self.nodes.is_empty(), self.unread.is_empty()) }
+    }
+
+    fn describe(&self, component: &str, text: &str) -> String {
+        let place = if self.nodes.is_empty() { "no node".to_owned() } else { self.nodes.join(" ") };
+        let remark = match &self.unread[..] {
+            [] if self.never_ran => format!(", because no {component} has run"),
+            [] => String::new(),
+            unread => format!(", not read: {}", unread.join("; ")),
         };
-        indexes.map(one).max()
-    };
-    let some = each(0..texts.some.len(), Verdict::Pass, Verdict::Fail);
-    let none = each(texts.some.len()..all.len(), Verdict::Fail, Verdict::Pass);
-    let saw = all.iter().enumerate().map(|(index, text)| {
-        let (nodes, unread) = of(index);
-        let on = if nodes.is_empty() { "on no node".to_owned() } else { format!("on {}", nodes.join(" ")) };
-        let but = if unread.is_empty() { String::new() } else { format!(", not read: {}", unread.join("; ")) };
-        format!("{text:?} {on}{but}")
-    });
-    let saw = saw.collect::<Vec<_>>().join(", ");
-    let verdict = some.max(none).unwrap_or(Verdict::Inconclusive);
-    Judgement { name: format!("logs {component}"), verdict, wanted: words(texts), saw, evidence: Vec::new() }
+        format!("{text:?} on {place}{remark}")
+    }
+}
+
+fn verdict(component: &str, texts: &Texts, evidence: &[Evidence]) -> Judgement {
+    let all: Vec<&String> = texts.some.iter().chain(&texts.none).collect();
+    let (mut verdicts, mut saw) = (Vec::new(), Vec::new());
+    for (index, text) in all.iter().enumerate() {
+        // In a record, different secrets are the same mask. Their searches are in the order of the texts.
+        let later_alike = all[index + 1..].iter().filter(|later| *later == text).count();
+        let matches = Matches::from_evidence(evidence, component, text, later_alike);
+
+        verdicts.push(if index < texts.some.len() { matches.judge_some() } else { matches.judge_none() });
+        saw.push(matches.describe(component, text));
+    }
+
+    let verdict = verdicts.into_iter().max().unwrap_or(Verdict::Inconclusive);
+    Judgement { name: format!("logs {component}"), verdict, wanted: words(texts), saw: saw.join(", "), evidence: Vec::new() }
 }
 
 fn words(texts: &Texts) -> String {
@@ -160,73 +180,66 @@ fn words(texts: &Texts) -> String {
     some.chain(none).collect::<Vec<_>>().join(", ")
 }
 
-/// Searches the output of kubeadm.
-fn by_kubeadm(ask: &Ask<'_>, text: &str) -> Vec<String> {
-    ask.seen(|seen| {
-        let contains = |(at, line): &(_, String)| seen.window.from <= *at && line.contains(text);
-        let all = seen.state.nodes.iter().filter(|(_, node)| node.lines.iter().any(contains));
-        all.map(|(name, _)| name.clone()).collect()
-    })
-}
+/// Searches the output of the kubeadm commands that joinder ran.
+fn search_kubeadm(seen: &Seen<'_>, text: &str) -> Matches {
+    let from = seen.window.from;
+    let mut matches = Matches { never_ran: true, ..Matches::default() };
 
-/// Searches a component's logs; returns the nodes that contain the text, and those that could not be read.
-async fn in_nodes(ask: &Ask<'_>, component: &str, text: &str) -> (Vec<String>, Vec<String>) {
-    let from = ask.began.wall;
-    let cluster = ask.world.cluster.as_ref();
-    let nodes = cluster.iter().flat_map(|cluster| &cluster.nodes).filter(|node| component == "kubelet" || node.role.has_member());
-    let searches = nodes.map(async |node| (node.name.clone(), in_node(node, component, text, from).await));
-    let (mut found, mut unread) = (Vec::new(), Vec::new());
-    for (node, contains) in join_all(searches).await {
-        match contains {
-            Ok(true) => found.push(node),
-            Ok(false) => {}
-            Err(why) => unread.push(format!("{node}: {why}")),
+    for (name, node) in &seen.state.nodes {
+        if node.kubeadm.iter().all(|run| run.ended.is_some_and(|ended| ended < from)) {
+            continue;
+        }
+        matches.never_ran = false;
+
+        let lines: Vec<&String> = node.lines.iter().filter(|(at, _)| *at >= from).map(|(_, line)| line).collect();
+        if lines.iter().any(|line| line.contains(text)) {
+            matches.nodes.push(name.clone());
+        } else if node.lines_dropped.is_some_and(|dropped| dropped >= from) {
+            matches.unread.push(format!("{name}: only its last {} lines were kept", lines.len()));
+        } else if lines.is_empty() {
+            matches.unread.push(format!("{name}: no output was recorded"));
         }
     }
-    (found, unread)
+    matches
 }
 
-async fn in_node(node: &Node, component: &str, text: &str, from: jiff::Timestamp) -> Result<bool, String> {
-    if let Some(log) = node.etcd_log() {
-        let bytes = node.read(log).await.map_err(|e| e.to_string())?;
-        return Ok(since(&String::from_utf8_lossy(&bytes), from).any(|line| line.contains(text)));
-    }
-    let args = ["bash", "-c", SCRIPT, "joinder", component, text, &from.to_string(), &from.as_second().to_string()];
-    let mut process = node.agent().run(args.map(str::to_owned).into());
-    let end = async {
-        loop {
-            if let Output::Exited { code, .. } = process.next().await.map_err(|e| e.to_string())? {
-                return Ok(code);
-            }
-        }
+/// Searches a component's logs in all nodes that have it.
+async fn search_nodes(ask: &Ask<'_>, component: &str, text: &str) -> Matches {
+    let Some(cluster) = &ask.world.cluster else {
+        return Matches { unread: vec!["there is no cluster".to_owned()], ..Matches::default() };
     };
-    match timeout(SEARCH, end).await {
-        Ok(Ok(Some(0))) => Ok(true),
-        Ok(Ok(Some(1))) => Ok(false),
-        Ok(Ok(Some(3))) => Err("it has no such log".into()),
-        Ok(Ok(code)) => Err(format!("the search ended with {code:?}")),
-        Ok(Err(why)) => Err(why),
-        Err(_) => Err("the search did not end in time".into()),
-    }
-}
 
-/// The lines of etcd's own log since a time. Lines without a timestamp, as in a panic, belong to the line before them.
-fn since(log: &str, from: jiff::Timestamp) -> impl Iterator<Item = &str> {
-    let time = |line: &str| line.split_once(r#""ts":""#)?.1.split('"').next()?.parse::<jiff::Timestamp>().ok();
-    let mut fresh = false;
-    log.lines().filter(move |line| {
-        fresh = time(line).map_or(fresh, |at| at >= from);
-        fresh
-    })
+    let running = ask.seen(|seen| seen.state.measures.running_before(component, ask.began, MEASURED_WITHIN));
+    let nodes = cluster.nodes.iter().filter(|node| component == "kubelet" || node.role.has_member());
+    let searches = nodes.map(async |node| {
+        let search = Search { component, text, from: ask.began.wall, was_running: running.contains(&node.name) };
+        (node.name.clone(), search.run_in(node).await)
+    });
+
+    let mut matches = Matches { never_ran: true, ..Matches::default() };
+    for (node, result) in join_all(searches).await {
+        matches.never_ran &= matches!(result, Ok(SearchResult::NeverRan));
+        match result {
+            Ok(SearchResult::Found) => matches.nodes.push(node),
+            Ok(SearchResult::NotFound | SearchResult::NeverRan) => {}
+            Err(why) => matches.unread.push(format!("{node}: {why}")),
+        }
+    }
+    matches
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::Topology;
+    use crate::event::{ClusterState, Entry, Event};
+    use crate::expect::Window;
+    use crate::sys::clock::Stamp;
+    use crate::workflow::ClusterSpec;
 
     fn log(text: &str, nodes: &[&str], unread: &[&str]) -> Evidence {
         let own = |all: &[&str]| all.iter().map(|node| (*node).to_owned()).collect();
-        Evidence::Log { component: "etcd".into(), text: text.into(), nodes: own(nodes), unread: own(unread) }
+        Evidence::Log { component: "etcd".into(), text: text.into(), nodes: own(nodes), unread: own(unread), never_ran: false }
     }
 
     #[test]
@@ -252,11 +265,25 @@ mod tests {
     }
 
     #[test]
-    fn lines_count_from_their_own_time_on() {
-        let log = "{\"level\":\"info\",\"ts\":\"2026-12-01T10:00:00.5Z\",\"msg\":\"old\"}\nold too\n{\"ts\":\"2026-12-01T10:00:01Z\",\"msg\":\"new\"}\npanic: new";
-        let from = "2026-12-01T10:00:01Z".parse().expect("a time");
-        let lines: Vec<&str> = since(log, from).collect();
-        assert_eq!(lines.len(), 2);
-        assert!(lines.iter().all(|line| line.contains("new")), "{lines:?}");
+    fn output_of_kubeadm_that_is_missing_or_incomplete_proves_nothing() {
+        let judge = |lines: Option<usize>| {
+            let mut state = ClusterState::default();
+            let now = Stamp::now();
+            let started = lines.map(|_| Event::KubeadmStarted { node: "cp-2".into(), argv: Vec::new() });
+            let line = Event::KubeadmLine { node: "cp-2".into(), seen: now, line: "all well".into() };
+            for event in started.into_iter().chain(vec![line; lines.unwrap_or(0)]) {
+                state.apply(&Entry { seq: 1, at: now, event });
+            }
+
+            let topology = Topology::of(&ClusterSpec::default(), None).expect("a cluster");
+            let window = Window { from: now, to: now };
+            let seen = Seen { state: &state, topology: &topology, versions: (None, None), window, ended: now, evidence: &[] };
+            search_kubeadm(&seen, "panic").judge_none()
+        };
+
+        assert_eq!(judge(None), Verdict::NotApplicable);
+        assert_eq!(judge(Some(0)), Verdict::Inconclusive);
+        assert_eq!(judge(Some(4_000)), Verdict::Pass);
+        assert_eq!(judge(Some(4_001)), Verdict::Inconclusive);
     }
 }

@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::register::{Writes, Wrong};
 use super::{Ask, Check, Expectation, Seen, kept};
-use crate::event::{CallEnd, Judgement, Verdict};
+use crate::event::{CallEnd, Judgement, Verdict, numbers};
 use crate::workflow::When;
 
 /// Maximum number of lost writes to list and to show as evidence.
@@ -78,7 +78,11 @@ impl Expectation for LostWrites {
             }
         }
         for (key, register) in &history.registers {
-            let Some(read) = kept.registers.iter().find(|read| read.key == *key) else { continue };
+            let Some(read) = kept.registers.iter().find(|read| read.key == *key) else {
+                // the keys that are written through the API server are not read from etcd
+                unread.extend(numbers::is_register(key).then(|| key.clone()));
+                continue;
+            };
             all += 1;
             if read.end != CallEnd::Ok {
                 unread.push(key.clone());

@@ -49,6 +49,7 @@ impl Members {
     fn verdict(&self, seen: Result<&Vec<Member>, &String>) -> Judgement {
         let judgement = |verdict, saw| Judgement { name: "members".into(), verdict, wanted: self.describe(), saw, evidence: Vec::new() };
         let list = match seen {
+            Ok(list) if list.is_empty() => return judgement(Verdict::Inconclusive, "the list lacks even the member that answered".into()),
             Ok(list) => list,
             Err(why) => return judgement(Verdict::Inconclusive, format!("no voter answered: {why}")),
         };

@@ -6,6 +6,7 @@ mod ask;
 mod calls;
 mod check;
 mod invariant;
+mod join_output;
 mod joined;
 mod joins;
 mod kept;
@@ -28,6 +29,7 @@ mod seen;
 mod stale_reads;
 mod table;
 mod time;
+mod unmeasured;
 mod write_gap;
 
 pub(crate) use ask::Ask;

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::joined::ends;
 use super::{Check, Expectation, Seen, StepKind, noise};
 use crate::event::{ClusterState, Judgement, Life, Moment, Noise, Verdict};
 use crate::sys::clock::{Stamp, human};
@@ -19,7 +20,7 @@ use crate::workflow::{Compare, Span, When};
 ///
 /// For tasks with `join`, `scale`, `member` or `group`. Covers each member that is added or promoted during the task, and fails if one
 /// never starts or is not promoted. Members are sampled every 50 ms while there is a learner, so each time is a range. Inconclusive if
-/// `min` or `max` is within the range, if no learner was seen, or if it took too long while the disk was slow.
+/// `min` or `max` is within the range, if no learner was seen, if that of a node that joined was missed, or if it took too long while the disk was slow.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Promotion {
@@ -83,14 +84,34 @@ impl Expectation for Promotion {
         let within = |life: &&Life, moment| life.sight(moment).is_some_and(|sight| window.holds(sight.at));
         let noise = record.measures.noise(window.from, window.to);
         let learners = record.lives.values().filter(|life| within(life, Moment::Announced) || within(life, Moment::Promoted));
-        let all: Vec<Judgement> = learners.map(|life| one(self, record, life, window.to, noise.as_ref())).collect();
+        let mut all: Vec<Judgement> = learners.map(|life| one(self, record, life, window.to, noise.as_ref())).collect();
         if all.is_empty() {
             let saw = "no learner was seen in this step".to_owned();
             let name = "promotion".into();
             return vec![Judgement { name, verdict: Verdict::Inconclusive, wanted: self.describe(), saw, evidence: Vec::new() }];
         }
+
+        for node in joined_unobserved(seen) {
+            let (name, saw) = (format!("promotion {node}"), "it joined, but its member was never seen as a learner".to_owned());
+            all.push(Judgement { name, verdict: Verdict::Inconclusive, wanted: self.describe(), saw, evidence: Vec::new() });
+        }
         all
     }
+}
+
+/// The control planes that joined in the step, although no sample has shown a learner of theirs.
+fn joined_unobserved<'a>(seen: &Seen<'a>) -> Vec<&'a str> {
+    let mut nodes = Vec::new();
+    for (node, runs) in ends(seen.state, seen.window) {
+        let has_joined = runs.last().is_some_and(|run| run.passed());
+        let is_control_plane = seen.state.nodes.get(node).is_some_and(|node| node.has_member);
+        let was_learner = seen.state.moments(node).is_some_and(|moments| moments.contains_key(&Moment::Announced));
+
+        if has_joined && is_control_plane && !was_learner {
+            nodes.push(node);
+        }
+    }
+    nodes
 }
 
 /// Each moment may be earlier than its sample by up to the sampling interval; if that could change the verdict, it is inconclusive.

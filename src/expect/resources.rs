@@ -6,13 +6,18 @@ use std::fmt::Display;
 use std::str::FromStr;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde::de::{self, Deserializer};
 
-use super::{Check, Expectation, Over, Seen};
+use super::unmeasured::{Coverage, Unmeasured};
+use super::{Ask, Check, Expectation, Over, Seen};
 use crate::event::{Judgement, Measure, Verdict};
 use crate::workflow::{Comparable, Compare, Percent, Size, Span, When};
+
+/// How long to wait until each node has been measured in a short task.
+const MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Which nodes' amounts count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -117,7 +122,8 @@ impl<T: JsonSchema> JsonSchema for Limit<T> {
 ///       kube-apiserver: {rss: {max: 1GiB}}
 /// ```
 ///
-/// Measured in each node once per second. Inconclusive if nothing was measured, or with `ratioTo` if nothing was measured before the task.
+/// Measured in each node once per second. Inconclusive if a node that runs the component was not measured, or if etcd lacks the metric. With
+/// `ratioTo`, nodes on which the component starts during the task are left out.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Resources {
@@ -162,6 +168,7 @@ pub struct Amounts {
     pub fsync_p99: Option<Amount<Span>>,
 }
 
+#[async_trait(?Send)]
 impl Expectation for Resources {
     fn when(&self) -> Option<&When> {
         self.when.as_ref()
@@ -185,6 +192,11 @@ impl Expectation for Resources {
             format!("{component}: {}", all.collect::<Vec<_>>().join(", "))
         });
         parts.collect::<Vec<_>>().join("; ")
+    }
+
+    async fn gather(&self, ask: &Ask<'_>) {
+        ask.until_seen(MEASUREMENT_TIMEOUT, |seen| self.judge(seen).iter().all(|judgement| judgement.verdict != Verdict::Inconclusive))
+            .await;
     }
 
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
@@ -256,6 +268,51 @@ trait Bounded {
     fn judge(&self, component: &str, key: &str, measure: Measure, seen: &Seen<'_>) -> Judgement;
 }
 
+/// Whether a value breaks its bounds. Of a value that may be higher than measured, only the upper bound can be judged.
+fn breaks<T: Comparable>(bounds: Compare<T>, value: T, may_be_higher: bool) -> bool {
+    if may_be_higher { bounds.equals.or(bounds.max).is_some_and(|max| value > max) } else { !bounds.holds(value) }
+}
+
+/// Judges the values by node, or their sum. `before`: the values that percentages refer to.
+fn judge_values<T: Unit>(
+    wanted: &Amount<T>,
+    values: &BTreeMap<String, u64>,
+    before: Option<&BTreeMap<String, u64>>,
+    unmeasured: &BTreeMap<String, Unmeasured>,
+) -> (Verdict, String) {
+    let is_sum = wanted.of == Of::Sum;
+    let sum_before_is_unknown = is_sum && unmeasured.values().any(|why| *why == Unmeasured::NoEarlierValue);
+
+    let (mut fails, mut parts) = (false, Vec::new());
+    for (node, value) in values {
+        let amount = T::of(*value);
+        let may_be_higher = unmeasured.contains_key(node) || is_sum && !unmeasured.is_empty();
+
+        match before.map(|before| before.get(node).copied().filter(|before| *before > 0 && !sum_before_is_unknown)) {
+            None => {
+                fails |= breaks(wanted.bounds(), amount, may_be_higher);
+                parts.push(format!("{node} {amount}"));
+            }
+            Some(Some(before)) => {
+                let percent = Percent(u64::try_from(u128::from(*value) * 100 / u128::from(before)).unwrap_or(u64::MAX));
+                fails |= breaks(wanted.ratios(), percent, may_be_higher);
+                parts.push(format!("{node} {percent}, {} before and {amount} then", T::of(before)));
+            }
+            // the component has started during the task, or the node is among the unmeasured ones
+            Some(None) => {}
+        }
+    }
+
+    let verdict = Verdict::of(fails, !parts.is_empty() && unmeasured.is_empty());
+    if !fails {
+        parts.extend(unmeasured.iter().map(|(node, why)| format!("{node} {why}")));
+    }
+    if parts.is_empty() {
+        parts.push(if values.is_empty() { "nothing was measured" } else { "nothing was measured before the step" }.to_owned());
+    }
+    (verdict, parts.join(", "))
+}
+
 impl<T: Unit> Bounded for Amount<T> {
     fn is_ratio(&self) -> bool {
         self.ratio_to.is_some()
@@ -297,19 +354,13 @@ impl<T: Unit> Bounded for Amount<T> {
         };
         let meant = whose(record.measures.of(component, measure, from, to));
         let before = self.ratio_to.map(|_| whose(record.measures.before(component, measure, from)));
-        let one = |(node, value): (&String, &u64)| {
-            let amount = T::of(*value);
-            let Some(before) = &before else { return Some((self.bounds().holds(amount), format!("{node} {amount}"))) };
-            // nodes without an earlier value are skipped
-            let before = before.get(node).copied().filter(|before| *before > 0)?;
-            let percent = Percent(u64::try_from(u128::from(*value) * 100 / u128::from(before)).unwrap_or(u64::MAX));
-            Some((self.ratios().holds(percent), format!("{node} {percent}, {} before and {amount} then", T::of(before))))
-        };
-        // each with its result
-        let each: Vec<(bool, String)> = meant.iter().filter_map(one).collect();
-        let verdict = Verdict::of(each.iter().any(|(holds, _)| !holds), !each.is_empty());
-        let unseen = if meant.is_empty() { "nothing was measured" } else { "nothing was measured before the step" };
-        let saw = if each.is_empty() { unseen.to_owned() } else { each.into_iter().map(|(_, words)| words).collect::<Vec<_>>().join(", ") };
+        let coverage = Coverage { state: record, component, measure, from, to, needs_earlier: self.is_ratio() };
+        let mut unmeasured = coverage.unmeasured_nodes();
+        if self.of == Of::Leader {
+            unmeasured.retain(|node, _| record.leader_at(to).as_ref() == Some(node));
+        }
+        let (verdict, saw) = judge_values(self, &meant, before.as_ref(), &unmeasured);
+
         let of = match self.of {
             Of::Each => " on each node",
             Of::Sum => " on all nodes together",
@@ -412,7 +463,7 @@ mod tests {
     #[test]
     fn what_nobody_measured_is_inconclusive() {
         let peak = Amounts { peak: rss(1, Over::Step, Of::Each).rss, ..Amounts::default() };
-        assert_eq!(verdict(peak), (Verdict::Inconclusive, "nothing was measured".into()));
+        assert_eq!(verdict(peak), (Verdict::Inconclusive, "cp-1 was not measured".into()));
         assert_eq!(verdict(Amounts { peak: rss(1, Over::Step, Of::Sum).rss, ..Amounts::default() }).0, Verdict::Inconclusive);
     }
 }

@@ -30,7 +30,8 @@ type Bad = BTreeMap<u64, (String, Vec<u64>)>;
 /// ```
 ///
 /// etcd's reads are linearizable: there is an order of all calls in which each read returns the last written value. joinder checks this
-/// for the calls of its own clients. Inconclusive if no client read anything, or if there were too many calls to check.
+/// for the calls of its own clients. Inconclusive if no client read anything, if etcd cannot be read after the step, or if
+/// there were too many calls to check.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StaleReads {
@@ -94,6 +95,9 @@ impl Expectation for StaleReads {
         }
         if reads == 0 {
             doubts.push("there were no reads in this time".to_owned());
+        }
+        if let Some(Err(why)) = kept::of(seen) {
+            doubts.push(format!("the last read of the registers failed: {why}"));
         }
         let verdict = Verdict::of(bad.len() > self.max, doubts.is_empty());
         let mut parts = vec![format!("{} of {reads} reads of {} registers", bad.len(), history.registers.len())];

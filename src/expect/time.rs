@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use super::join_output::{MissingLine, find_missing_line};
 use super::joined::{ends, explained, total};
 use super::{Ask, Check, Expectation, READY, Seen, StepKind, noise};
 use crate::event::{ClusterState, Judgement, Noise, SpanKind, Verdict};
@@ -40,7 +41,8 @@ use crate::workflow::{Compare, Span, When};
 ///
 /// `node` and `span` are for tasks with `join`, `scale` or `group`; joinder waits up to 2 minutes until the nodes are Ready. Inconclusive
 /// if a node does not become Ready, or if something took too long while the machine was busy: a quarter of the samples were late, or
-/// etcd's disk was slow.
+/// etcd's disk was slow. The parts are found by kubeadm's lines, so `span` is also inconclusive if a line is missing that the join must
+/// have printed: a new kubeadm may word it differently.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Time {
@@ -105,15 +107,22 @@ impl Expectation for Time {
         let joined = ends(record, window);
         let over = |name: &str, kind, bounds| {
             let mut evidence = Vec::new();
-            let total = |node: &&str| {
-                let total = total(record, window, node, kind);
-                evidence.extend(total.iter().flat_map(|(_, seqs)| seqs.clone()));
-                ((*node).to_owned(), total.map(|(took, _)| took))
-            };
-            let times: Vec<(String, Option<Duration>)> = joined.keys().map(total).collect();
+            let mut times = Vec::new();
+            for (node, runs) in &joined {
+                let missing = find_missing_line(record, node, runs).filter(|_| kind != SpanKind::Join);
+                let time = match (total(record, window, node, kind), missing) {
+                    (None, _) => Measured::Unfinished,
+                    (Some(_), Some(line)) => Measured::Unreliable(line),
+                    (Some((took, seqs)), None) => {
+                        evidence.extend(seqs);
+                        Measured::Took(took)
+                    }
+                };
+                times.push(((*node).to_owned(), time));
+            }
             judgement(record, name, bounds, &times, evidence, noise.as_ref())
         };
-        let took = ("it".to_owned(), Some(seen.ended.since(window.from)));
+        let took = ("it".to_owned(), Measured::Took(seen.ended.since(window.from)));
         let step = self.step.map(|bounds| judgement(record, "step", bounds, &[took], Vec::new(), noise.as_ref()));
         let node = self.node.map(|bounds| over("node", SpanKind::Join, bounds));
         let span = self.span.iter().map(|(kind, bounds)| over(&format!("span {}", kind.as_str()), *kind, *bounds));
@@ -121,22 +130,30 @@ impl Expectation for Time {
     }
 }
 
+/// What is known of a time.
+enum Measured {
+    Took(Duration),
+    Unfinished,
+    Unreliable(MissingLine),
+}
+
 fn judgement(
     record: &ClusterState,
     name: &str,
     bounds: Compare<Span>,
-    seen: &[(String, Option<Duration>)],
+    seen: &[(String, Measured)],
     evidence: Vec<u64>,
     noise: Option<&Noise>,
 ) -> Judgement {
     let each = seen.iter().map(|(_, took)| match took {
-        Some(took) => noise::bound(record, &bounds, (*took, *took), noise.is_some()),
-        None => Verdict::Inconclusive,
+        Measured::Took(took) => noise::bound(record, &bounds, (*took, *took), noise.is_some()),
+        Measured::Unfinished | Measured::Unreliable(_) => Verdict::Inconclusive,
     });
     let verdict = each.max().unwrap_or(Verdict::Inconclusive);
     let words = seen.iter().map(|(who, took)| match took {
-        Some(took) => format!("{who} took {}", Span(*took)),
-        None => format!("{who} was not observed until its end"),
+        Measured::Took(took) => format!("{who} took {}", Span(*took)),
+        Measured::Unfinished => format!("{who} was not observed until its end"),
+        Measured::Unreliable(line) => format!("{who}: {line}"),
     });
     let saw = if seen.is_empty() { "no node joined in this step".to_owned() } else { words.collect::<Vec<_>>().join(", ") };
     let saw = noise::mention(saw, verdict, noise);
@@ -160,6 +177,14 @@ mod tests {
         let mut record = ClusterState::default();
         let mut hear = |s, event| record.apply(&Entry { seq: s, at: at(s), event });
         hear(10, Event::KubeadmStarted { node: "cp-2".into(), argv: ["kubeadm", "join"].map(str::to_owned).into() });
+        for line in [
+            "[preflight] Discovering cluster-info",
+            "[preflight] Fetching init configuration",
+            "[kubelet-start] Starting the kubelet",
+            "[kubelet-check] Waiting for a healthy kubelet",
+        ] {
+            hear(11, Event::KubeadmLine { node: "cp-2".into(), seen: at(11), line: line.into() });
+        }
         hear(25, Event::KubeadmFinished { node: "cp-2".into(), code: Some(0), phase: None, error: None, took: Duration::ZERO });
         let mut span = |kind, began, took| {
             let stretch = Stretch { kind, began: at(began), took: Duration::from_secs(took) };

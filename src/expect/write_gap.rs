@@ -19,6 +19,8 @@ use crate::workflow::{Compare, Span, When};
 /// Expected maximum pause between two calls, in multiples of the mean and in total. Nothing was tried during longer ones.
 const PAUSES: u32 = 5;
 const PAUSE: Duration = Duration::from_millis(500);
+/// Clients write at least once a second, and give up a write after two.
+const LONGEST_SILENCE: Duration = Duration::from_secs(3);
 /// Maximum number of clients whose failures are listed with their reason.
 const MOST_CLIENTS: usize = 6;
 
@@ -76,7 +78,8 @@ pub struct WriteGap {
     pub over: Over,
     /// Bounds while the second voter is promoted, from 1 s before to 5 s after. Default: `min` and `max`.
     pub one_to_two: Option<Compare<Span>>,
-    /// Bounds while there is no quorum because the workflow has stopped voters or disconnected them. Default: none.
+    /// Bounds while there is no quorum because the workflow has stopped voters or disconnected them. If there always was one, the gap is zero.
+    /// Default: none.
     pub while_down: Option<Compare<Span>>,
     /// Bounds for writes through the cluster's endpoint and an API server, as users make them. Default: none.
     pub through_api: Option<Compare<Span>>,
@@ -166,12 +169,12 @@ fn one(
         Kind::OneToTwo if seconds.is_empty() => {
             return (Verdict::Inconclusive, "no promotion of a second voter was seen".into(), Vec::new());
         }
-        Kind::WhileDown if gaps.is_empty() => return (Verdict::Pass, "there always was a quorum".into(), Vec::new()),
+        Kind::WhileDown if gaps.is_empty() && downtimes(record, from, to).is_empty() => return judge_no_outage(record, bounds),
+        Kind::Ordinary if nobody_wrote(record.history.probes.iter(), from, to) => return no_writes(),
+        Kind::ThroughApi if nobody_wrote(record.history.api.iter(), from, to) => return no_writes(),
         _ => {}
     }
-    let Some(longest) = gaps.iter().max_by_key(|gap| gap.most()) else {
-        return (Verdict::Inconclusive, "there were no writes in this time".into(), Vec::new());
-    };
+    let Some(longest) = gaps.iter().max_by_key(|gap| gap.most()) else { return no_writes() };
     let surest = gaps.iter().max_by_key(|gap| gap.least).unwrap_or(longest);
     // the resolution that is left of older records
     let coarse = record.history.coarse.filter(|(until, _)| *until > from).map_or(Duration::ZERO, |(_, fine)| fine);
@@ -187,6 +190,25 @@ fn one(
         if kind == Kind::ThroughApi { String::new() } else { format!("; {}", clients(record, from, to)) }
     );
     (verdict, saw, shown.evidence.clone())
+}
+
+/// No outage is a gap of zero.
+fn judge_no_outage(record: &ClusterState, bounds: Compare<Span>) -> (Verdict, String, Vec<u64>) {
+    if record.lives.values().all(|life| life.vote().is_none()) {
+        return (Verdict::Inconclusive, "no voter was seen, so it is unknown whether there was a quorum".into(), Vec::new());
+    }
+
+    let verdict = noise::bound(record, &bounds, (Duration::ZERO, Duration::ZERO), false);
+    (verdict, "there always was a quorum".into(), Vec::new())
+}
+
+fn no_writes() -> (Verdict, String, Vec<u64>) {
+    (Verdict::Inconclusive, "there were no writes in this time".into(), Vec::new())
+}
+
+/// Whether no write began or ended in a time that is long enough for several.
+fn nobody_wrote<'a>(mut probes: impl Iterator<Item = &'a Probe>, from: Stamp, to: Stamp) -> bool {
+    to.since(from) > LONGEST_SILENCE && !probes.any(|probe| probe.ended >= from && probe.began <= to)
 }
 
 /// All gaps by kind, limited to the covered time.
@@ -535,5 +557,16 @@ mod tests {
         assert_eq!(verdict(&wanted(4_000, Over::Step), &broken), Verdict::Fail);
         let of = |over| test::judge(&wanted(2_900, over), &broken, (at(20_000), at(29_950)))[0].verdict;
         assert_eq!((of(Over::Step), of(Over::Run)), (Verdict::Fail, Verdict::Pass));
+    }
+
+    #[test]
+    fn no_outage_is_shorter_than_any_minimum() {
+        let wanted = WriteGap { while_down: Some(Compare { equals: None, min: Some(span(5_000)), max: None }), ..WriteGap::default() };
+        assert_eq!(judged(&wanted, &record(&calls(0), 100)), [(Verdict::Fail, "there always was a quorum".into())]);
+    }
+
+    #[test]
+    fn clients_that_stopped_before_the_task_prove_no_bound() {
+        assert_eq!(verdict(&most(60_000), &record(&calls(0)[..4], 100)), Verdict::Inconclusive);
     }
 }

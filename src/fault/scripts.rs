@@ -5,8 +5,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 
 use super::{COMMAND, Down, Guard, Refused, all, any_proof};
-use crate::agent::AgentError;
+use crate::agent::{AgentError, Output, Pipe};
 use crate::cluster::node::Node;
+use crate::sys::wait::timeout;
 
 /// Three scripts that all get the same arguments, from `$1` on.
 #[derive(Clone, Copy)]
@@ -65,16 +66,34 @@ impl Guard for Injected {
     }
 
     async fn proof(&self) -> Option<String> {
-        any_proof(self.nodes.iter().map(async |node| {
-            let shown = self.run(node, self.scripts.prove).await.ok()?;
-            (!shown.trim().is_empty()).then(|| format!("{}: {}", node.name, shown.trim()))
-        }))
-        .await
+        let args: Vec<&str> = self.args.iter().map(String::as_str).collect();
+        any_proof(self.nodes.iter().map(|node| run_proof(node, self.scripts.prove, &args))).await
     }
 
     async fn heal(&self) -> Result<(), String> {
         all(self.nodes.iter().map(|node| self.run(node, self.scripts.heal))).await.map(drop)
     }
+}
+
+/// Runs a script that prints a proof. Standard error is no proof: a pipeline succeeds although its first command has failed.
+pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Option<String> {
+    let argv = ["sh", "-c", script, "joinder"].into_iter().chain(args.iter().copied()).map(str::to_owned);
+    let mut process = node.agent().run(argv.collect());
+
+    let read_output = async {
+        let mut lines = Vec::new();
+        loop {
+            match process.next().await.ok()? {
+                Output::Line { pipe: Pipe::Out, text, .. } => lines.push(text),
+                Output::Line { .. } => {}
+                Output::Exited { code, .. } => return (code == Some(0)).then(|| lines.join("\n")),
+            }
+        }
+    };
+    let output = timeout(COMMAND, read_output).await.ok()??;
+
+    let proof = output.trim();
+    (!proof.is_empty()).then(|| format!("{}: {proof}", node.name))
 }
 
 /// Runs a script locally; returns its exit code and output.

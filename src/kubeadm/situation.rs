@@ -123,6 +123,11 @@ fn situation(
         kubeadm_runs: facts.kubeadm_runs,
         last: record.last_status(&node.name).cloned(),
         held: record.last(&node.name).and_then(|sample| record.held(sample.status.as_ref()?.id)).cloned(),
+        lacks_peer_metric: record
+            .nodes
+            .get(&node.name)
+            .and_then(|node| node.metrics.as_ref())
+            .is_some_and(|(_, last)| last.lacks_active_peers),
     });
     let down = absent.iter().map(|node| Asked {
         node: node.name.clone(),
@@ -132,6 +137,7 @@ fn situation(
         kubeadm_runs: false,
         last: None,
         held: None,
+        lacks_peer_metric: false,
     });
     let list = settled.as_ref().ok().or_else(|| record.newest_list()).cloned().unwrap_or_default();
     let all: Vec<Asked> = asked.chain(down).collect();

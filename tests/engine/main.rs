@@ -15,6 +15,7 @@ mod growth;
 mod invariants;
 mod inventory;
 mod load;
+mod missing_evidence;
 mod node_names;
 mod nodes;
 mod repair;

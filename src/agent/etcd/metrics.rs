@@ -2,35 +2,35 @@
 
 use std::collections::BTreeMap;
 
+use crate::event::upstream::etcd::metric;
 use crate::event::{EtcdMetrics, MemberId};
 
-const FSYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
-
 /// Reads these metrics. A metric that is missing or invalid counts as zero: versions have different metrics, and a member that has not
-/// started has only a few.
+/// started has only a few. Only for the peers is zero a possible value, so their absence is reported.
 pub fn metrics(text: &str) -> EtcdMetrics {
     let mut kept = EtcdMetrics::default();
     let mut buckets = Vec::new();
     let mut peers: BTreeMap<MemberId, f64> = BTreeMap::new();
     for (name, labels, value) in text.lines().filter_map(sample) {
         match name {
-            "etcd_network_active_peers" => {
+            metric::ACTIVE_PEERS => {
                 if let Some(id) = label(labels, "Remote").and_then(|id| id.parse().ok()) {
                     peers.insert(id, value);
                 }
             }
-            "etcd_network_peer_sent_bytes_total" => kept.peer_sent += whole(value),
-            "etcd_network_peer_received_bytes_total" => kept.peer_received += whole(value),
-            "etcd_mvcc_db_total_size_in_bytes" => kept.db_size = whole(value),
+            metric::PEER_SENT => kept.peer_sent += whole(value),
+            metric::PEER_RECEIVED => kept.peer_received += whole(value),
+            metric::DB_SIZE => kept.db_size = whole(value),
             "etcd_server_leader_changes_seen_total" => kept.leader_changes = whole(value),
             "etcd_server_proposals_committed_total" => kept.proposals = whole(value),
-            _ => match name.strip_prefix(FSYNC) {
+            _ => match name.strip_prefix(metric::FSYNC) {
                 Some("_bucket") => buckets.extend(label(labels, "le").and_then(|le| Some((le.parse().ok()?, whole(value))))),
                 Some("_count") => kept.fsyncs = whole(value),
                 _ => {}
             },
         }
     }
+    kept.lacks_active_peers = peers.is_empty();
     kept.active_peers = peers.into_iter().filter(|(_, connections)| *connections > 0.0).map(|(id, _)| id).collect();
     kept.fsync_p99 = p99(&buckets, kept.fsyncs);
     kept
@@ -85,11 +85,10 @@ mod tests {
 
     #[test]
     fn nothing_and_nonsense_count_as_nothing() {
-        assert_eq!(metrics(""), EtcdMetrics::default());
-        assert_eq!(
-            metrics("etcd_network_active_peers{Remote=\"xyz\"} 1\netcd_mvcc_db_total_size_in_bytes\n\u{0}\n"),
-            EtcdMetrics::default()
-        );
+        let nothing = EtcdMetrics { lacks_active_peers: true, ..EtcdMetrics::default() };
+        assert_eq!(metrics(""), nothing);
+        assert_eq!(metrics("etcd_network_active_peers{Remote=\"xyz\"} 1\netcd_mvcc_db_total_size_in_bytes\n\u{0}\n"), nothing);
+        assert!(!metrics("etcd_network_active_peers{Remote=\"ab\"} 0").lacks_active_peers, "it has lost its peer");
     }
 
     #[test]

@@ -196,10 +196,11 @@ impl ClusterState {
         self.voting().into_iter().filter(answers).collect()
     }
 
-    /// Whether any member's last answer names a leader.
-    pub fn says_who_leads(&self) -> bool {
-        let last = self.nodes.values().filter(|node| node.lost.is_none()).filter_map(|node| node.last.as_ref()?.status.as_ref());
-        last.into_iter().any(|status| status.leader != MemberId(0))
+    /// Whether any member's last answer names a leader, and had not expired at that time.
+    pub fn says_who_leads(&self, since: Stamp) -> bool {
+        let last = self.nodes.values().filter(|node| node.lost.is_none()).filter_map(|node| node.last.as_ref());
+        let current = last.filter(|sample| sample.seen.after(self.extended(FRESH)) >= since);
+        current.filter_map(|sample| sample.status.as_ref()).any(|status| status.leader != MemberId(0))
     }
 
     /// Since when a member has had its connections; `None` if it has not reported any since it last began to answer.

@@ -161,9 +161,14 @@ impl ClusterState {
                     run.line(*seen, line);
                 }
                 if node.lines.len() == LINES {
-                    node.lines.pop_front();
+                    node.lines_dropped = node.lines.pop_front().map(|(seen, _)| seen);
                 }
                 node.lines.push_back((*seen, line.clone()));
+            }
+            Event::Proxied { node, call } if call.method == "MemberAdd" && call.answered.is_some_and(|code| code != 0) => {
+                if let Some(run) = self.node(node).kubeadm.last_mut().filter(|run| run.ended.is_none()) {
+                    run.add_was_refused = true;
+                }
             }
             Event::KubeadmFinished { node, code, error, took, .. } => {
                 let node = self.node(node);

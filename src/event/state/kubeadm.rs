@@ -1,9 +1,10 @@
 //! The kubeadm commands of a node: their phases, output and results.
 
 use std::borrow::Cow;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use crate::event::SpanKind;
 use crate::event::upstream::etcd::Refusal;
 use crate::event::upstream::kubeadm;
 use crate::sys::clock::Stamp;
@@ -47,6 +48,12 @@ pub struct KubeadmRun {
     pub phases: Vec<(String, Stamp)>,
     /// When the learner slot was first refused to it, and how often.
     pub refused: Option<(Stamp, u32)>,
+    /// The parts of a join that its lines have shown, each with the time of the last such line.
+    pub marks: BTreeMap<SpanKind, Stamp>,
+    /// When it first set out to add its etcd member.
+    pub first_add: Option<Stamp>,
+    /// Whether etcd has refused to add its member, according to etcd's words in any line, or to the proxy.
+    pub add_was_refused: bool,
     /// Its last lines; empty if it passed.
     pub tail: VecDeque<String>,
 }
@@ -74,6 +81,7 @@ impl KubeadmRun {
     }
 
     pub(super) fn line(&mut self, seen: Stamp, line: &str) {
+        self.note_progress(seen, line);
         // the etcd client's JSON lines between kubeadm's lines only repeat what those say
         if line.starts_with('{') {
             return;
@@ -89,6 +97,18 @@ impl KubeadmRun {
             self.tail.pop_front();
         }
         self.tail.push_back(line.to_owned());
+    }
+
+    fn note_progress(&mut self, seen: Stamp, line: &str) {
+        if let Some(part) = kubeadm::part(line) {
+            self.marks.insert(part, seen);
+        }
+        if line.contains(kubeadm::ADDING_MEMBER) {
+            self.first_add.get_or_insert(seen);
+        }
+
+        let refusal = Refusal::in_text(line);
+        self.add_was_refused |= matches!(refusal, Some(Refusal::TooManyLearners | Refusal::UnhealthyCluster | Refusal::NotEnoughStarted));
     }
 
     /// Why it failed; `None` while it runs, and if it passed.

@@ -80,6 +80,7 @@ impl ClusterState {
 
     /// Adds a member's connections, published as event `seq`. Returns the moments that they are the first to show.
     pub fn metrics(&mut self, seq: u64, node: &str, seen: Stamp, metrics: &EtcdMetrics) -> Vec<Event> {
+        self.node(node).metrics = Some((seen, metrics.clone()));
         if let Some(id) = self.nodes.get(node).and_then(|node| node.last_status.as_ref()).map(|own| own.id) {
             self.peers.insert(id, metrics.active_peers.clone());
             let begin_seen = self.held.contains_key(&id);

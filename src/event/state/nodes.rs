@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use super::{KubeadmRun, Step, Stretch};
-use crate::event::{EtcdSample, EtcdWord, Member, MemberId, MemberStatus, Work};
+use crate::event::{EtcdMetrics, EtcdSample, EtcdWord, Member, MemberId, MemberStatus, Work};
 use crate::sys::clock::Stamp;
 
 /// Maximum number of etcd processes that are kept of each node.
@@ -66,6 +66,10 @@ pub struct NodeState {
     pub kubeadm: Vec<KubeadmRun>,
     /// The last lines that kubeadm printed on it.
     pub lines: VecDeque<(Stamp, String)>,
+    /// When the newest of the lines was printed that are not kept.
+    pub lines_dropped: Option<Stamp>,
+    /// The last metrics of its member, and when they were read.
+    pub metrics: Option<(Stamp, EtcdMetrics)>,
     /// Moments in its life, each with the number of the event that shows it.
     pub moments: Vec<(Step, Stamp, u64)>,
     /// How the time of its joins was spent, each span with the number of its event; the whole join comes after its parts.
@@ -142,9 +146,9 @@ impl NodeState {
 
     /// A new node replaces an earlier one of this name; only the history stays.
     pub(super) fn replace(&mut self, address: Ipv4Addr, up: Stamp) {
-        let Self { made, works, kubeadm, lines, moments, spans, silent, processes, .. } = std::mem::take(self);
+        let Self { made, works, kubeadm, lines, lines_dropped, moments, spans, silent, processes, .. } = std::mem::take(self);
         let (address, up) = (Some(address), Some(up));
-        *self = Self { address, made, up, works, kubeadm, lines, moments, spans, silent, processes, ..Self::default() };
+        *self = Self { address, made, up, works, kubeadm, lines, lines_dropped, moments, spans, silent, processes, ..Self::default() };
     }
 
     pub(super) fn etcd_says(&mut self, word: EtcdWord, seen: Stamp) {

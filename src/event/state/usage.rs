@@ -94,7 +94,10 @@ impl Measures {
     pub fn metrics(&mut self, node: &str, seen: Stamp, metrics: &EtcdMetrics) {
         let mut push = |measure, value| self.push(node, "etcd", measure, seen, value);
         push(Measure::PeerBytes, metrics.peer_sent.saturating_add(metrics.peer_received));
-        push(Measure::DbSize, metrics.db_size);
+        // no database is empty: the metric is missing
+        if metrics.db_size > 0 {
+            push(Measure::DbSize, metrics.db_size);
+        }
         if let Some(p99) = metrics.fsync_p99 {
             let micros = Duration::try_from_secs_f64(p99.max(0.0)).unwrap_or(Duration::MAX).as_micros();
             push(Measure::FsyncP99, u64::try_from(micros).unwrap_or(u64::MAX));
@@ -121,6 +124,12 @@ impl Measures {
     pub fn before(&self, component: &str, measure: Measure, at: Stamp) -> BTreeMap<String, u64> {
         let series = self.all.iter().filter(|((_, c, m), _)| c == component && *m == measure);
         series.filter_map(|((node, ..), series)| Some((node.clone(), series.before(at)?))).collect()
+    }
+
+    /// The nodes on which a component was measured shortly before that time.
+    pub fn running_before(&self, component: &str, at: Stamp, within: Duration) -> BTreeSet<String> {
+        let since = Stamp { mono: at.mono.saturating_sub(u64::try_from(within.as_nanos()).unwrap_or(u64::MAX)), ..at };
+        self.of(component, Measure::Cpu, since, at).into_keys().collect()
     }
 
     /// The last usage of a node's components, by name.

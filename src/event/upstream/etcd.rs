@@ -13,6 +13,20 @@ pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
 /// The default of `--max-learners`, and the fixed limit of older versions (`server/etcdserver/api/membership/cluster_opts.go`).
 pub const MAX_LEARNERS: usize = 1;
 
+/// The names of the metrics that verdicts depend on.
+pub mod metric {
+    /// The connections to each peer. It only exists once the member has had a peer, as do the next two.
+    pub const ACTIVE_PEERS: &str = "etcd_network_active_peers";
+    /// Bytes sent to each peer.
+    pub const PEER_SENT: &str = "etcd_network_peer_sent_bytes_total";
+    /// Bytes received from each peer.
+    pub const PEER_RECEIVED: &str = "etcd_network_peer_received_bytes_total";
+    /// The size of the database.
+    pub const DB_SIZE: &str = "etcd_mvcc_db_total_size_in_bytes";
+    /// A histogram of the write-ahead log's fsync durations.
+    pub const FSYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
+}
+
 /// The quorum for this number of voters.
 pub fn quorum(voters: usize) -> usize {
     voters / 2 + 1

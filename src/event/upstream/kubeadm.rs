@@ -3,6 +3,12 @@
 pub use super::kubeadm_error::{error, failed_phase, reason};
 use crate::event::SpanKind;
 
+/// The newest minor version of Kubernetes 1 whose output joinder was tested with.
+pub const NEWEST_KNOWN_MINOR: u64 = 37;
+
+/// kubeadm is about to ask etcd to add its member (`phases/etcd/local.go`).
+pub const ADDING_MEMBER: &str = "[etcd] Adding etcd member";
+
 /// Texts in kubeadm's lines, and the part of a join that begins with them.
 const WORDS: [(&str, SpanKind); 8] = [
     ("[preflight] Discovering cluster-info", SpanKind::Discovery),    // cmd/join.go

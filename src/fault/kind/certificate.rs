@@ -12,6 +12,7 @@ use serde::Deserialize;
 
 use crate::agent::pki::{Authority, Issued, Leaf, PkiError, Usage};
 use crate::cluster::node::{Node, NodeError, path};
+use crate::fault::scripts::run_proof;
 use crate::fault::{COMMAND, FaultContext, Guard, Kind, Refused, Target, all, any_proof};
 use crate::workflow::Selector;
 
@@ -201,11 +202,8 @@ impl Replaced {
 #[async_trait]
 impl Guard for Replaced {
     async fn proof(&self) -> Option<String> {
-        any_proof(self.control_planes.iter().map(async |node| {
-            let logged = node.script(LOGGED, &[&self.since, self.wanted.flaw.logged()], COMMAND).await.ok()?;
-            (!logged.trim().is_empty()).then(|| format!("{}: {}", node.name, logged.trim()))
-        }))
-        .await
+        let args = [self.since.as_str(), self.wanted.flaw.logged()];
+        any_proof(self.control_planes.iter().map(|node| run_proof(node, LOGGED, &args))).await
     }
 
     async fn heal(&self) -> Result<(), String> {

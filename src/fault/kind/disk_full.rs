@@ -1,6 +1,7 @@
 //! `diskFull`: the machine's own disk is shared by all nodes and never filled. Instead, an etcd that has not started yet gets a small disk.
 
 use async_trait::async_trait;
+use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -14,7 +15,9 @@ dir=/var/lib/etcd
 [ -z "$(ls -A "$dir" 2>/dev/null)" ] || { echo "etcd has its data already, on the disk that all nodes share"; exit 3; }
 mkdir -p "$dir"
 mount -t tmpfs -o size=16m,mode=0700 joinder-full "$dir" 2>&1"#,
-    prove: "grep -qs 'no space left on device' /var/log/pods/kube-system_etcd-*/etcd/*.log && echo 'etcd logs that no space is left'",
+    // `$1`: when it was injected; older lines may be from an earlier fault
+    prove: r#"cat /var/log/pods/kube-system_etcd-*/etcd/*.log | awk -v since="$1" '$1 > since' | grep -q 'no space left on device' &&
+echo 'etcd logs that no space is left'"#,
     // etcd's open files are released when its process ends
     heal: r"grep -q '^joinder-full ' /proc/mounts || exit 0
 umount -l /var/lib/etcd 2>&1",
@@ -50,6 +53,7 @@ impl Kind for DiskFull {
     }
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        Ok(Box::new(SCRIPTS.inject_on(context.nodes(&self.nodes).await?, Vec::new(), Refused::NotApplicable).await?))
+        let now = Timestamp::now().to_string();
+        Ok(Box::new(SCRIPTS.inject_on(context.nodes(&self.nodes).await?, vec![now], Refused::NotApplicable).await?))
     }
 }

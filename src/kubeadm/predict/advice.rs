@@ -205,6 +205,8 @@ enum Adds {
     In(Duration),
     /// Its connections have not been watched for long enough.
     Unknown,
+    /// It does not report its connections.
+    Unreported,
     No(String),
 }
 
@@ -212,12 +214,14 @@ enum Adds {
 fn connected(seen: &Situation) -> Finding {
     let finding = |answer, saw, remedy| Finding::new("connected", &["connected"], answer, saw, remedy);
     let (mut all, mut ready, mut unknown, mut wait, mut broken) = (0, 0, false, None, Vec::new());
+    let mut unreported = Vec::new();
     for (member, asked, status) in seen.answering() {
         all += 1;
         match adds(seen, member, asked, status) {
             Adds::Yes => ready += 1,
             Adds::In(time) => wait = wait.max(Some(time)),
             Adds::Unknown => unknown = true,
+            Adds::Unreported => unreported.push(member.label()),
             Adds::No(why) => broken.push(format!("{} {why}", member.label())),
         }
     }
@@ -226,6 +230,10 @@ fn connected(seen: &Situation) -> Finding {
         _ if ready == all && seen.voters() == 1 => finding(Yes, "a single voter adds members at any time".to_owned(), ""),
         _ if ready == all => finding(Yes, format!("{all} voters have been connected to enough others for 5 s"), ""),
         _ if broken.len() == all => finding(No, broken.join("; "), START_VOTERS),
+        _ if !unreported.is_empty() => {
+            let saw = format!("the metric {} is missing on {}", etcd::metric::ACTIVE_PEERS, unreported.join(", "));
+            finding(CannotTell, saw, "check that these members reach their peers; if they do, this etcd has another name for the metric")
+        }
         Some(time) if !unknown && broken.is_empty() => {
             let saw = format!("a voter was promoted or restarted less than 5 s ago: wait for another {}", human(time));
             finding(No, saw, "wait; kubeadm retries by itself until etcdAPICall has passed")
@@ -244,6 +252,9 @@ fn adds(seen: &Situation, member: &Member, asked: &Asked, status: &MemberStatus)
     let voters = seen.voters();
     if voters == 1 {
         return Adds::Yes;
+    }
+    if asked.lacks_peer_metric {
+        return Adds::Unreported;
     }
     let (Ok(rules), Some(held)) = (etcd::Rules::of(&status.version), &asked.held) else { return Adds::Unknown };
     let needed = rules.connections_needed(voters);

@@ -40,6 +40,8 @@ pub struct Asked {
     pub last: Option<MemberStatus>,
     /// Since when its member has held its connections; `None` if they were not seen.
     pub held: Option<BTreeMap<MemberId, Since>>,
+    /// Does its member lack the metric that shows its connections?
+    pub lacks_peer_metric: bool,
 }
 
 /// What a node's member answers.

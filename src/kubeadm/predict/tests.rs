@@ -26,6 +26,7 @@ fn cluster(voters: u64, kubeadm: &str, etcd: &str) -> Situation {
         kubeadm_runs: false,
         last: None,
         held: Some((1..=voters).filter(|other| *other != id).map(|other| (MemberId(other), since(60, true))).collect()),
+        lacks_peer_metric: false,
     };
     let empty = Situation {
         kubeadm: kubeadm.into(),
@@ -78,6 +79,7 @@ impl Situation {
             kubeadm_runs,
             last: None,
             held: None,
+            lacks_peer_metric: false,
         });
         self
     }
@@ -296,4 +298,15 @@ fn an_old_member_is_known_to_the_leader_of_its_own_term() {
         seen.at(9).last = last.clone();
         assert_eq!(before(&seen, &["cp-9"]).map(|found| found.own), Ok(own), "{last:?}");
     }
+}
+
+#[test]
+fn a_missing_metric_does_not_mean_that_no_peer_is_connected() {
+    let mut seen = cluster(3, K136, "3.6.16");
+    for node in &mut seen.nodes {
+        (node.held, node.lacks_peer_metric) = (Some([].into()), true);
+    }
+
+    assert_eq!(advice(&seen), (Answer::CannotTell, vec!["connected"]));
+    assert!(advise(&seen).line().contains("etcd_network_active_peers"));
 }

@@ -7,5 +7,5 @@ mod kubernetes;
 mod rig;
 mod store;
 
-pub(crate) use agent::{Nodes, Script};
+pub(crate) use agent::{Blindness, Nodes, Script};
 pub(crate) use rig::{Ran, Rig, alone, numbered, plan, task, with, with_size, workflow};

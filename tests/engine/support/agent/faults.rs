@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::super::kubernetes::Kubernetes;
-use super::{Disturbed, One};
+use super::{Blindness, Disturbed, One};
 
 impl One {
     /// A proxy, until it is told to end or dies.
@@ -36,7 +36,7 @@ impl One {
             for dying in nodes.dying.iter_mut().filter(|dying| dying.0 == self.node && dying.1 == method) {
                 dying.1.clear();
             }
-            let there = nodes.proxies.contains_key(&self.node);
+            let there = nodes.proxies.contains_key(&self.node) && nodes.blindness.is_none();
             let about = nodes.disturbs.iter_mut().filter(|held| there && held.node == self.node && held.disturb.method == method);
             let counted = about.map(|held| {
                 held.seen += 1;
@@ -82,6 +82,23 @@ impl One {
             self.nodes.cluster(&self.node, act);
         }
         true
+    }
+
+    /// The result of a script in a node that shows no evidence.
+    pub(super) fn blind_script(&self, script: &str, args: &[String]) -> Option<CallResult> {
+        let blindness = self.nodes.lock().blindness?;
+        let lists_processes = script.contains("/comm");
+        let sends_signal = lists_processes && args.get(1).is_some_and(|signal| !signal.is_empty());
+
+        let code = match blindness {
+            Blindness::Empty => 0,
+            Blindness::Errors if sends_signal => return None,
+            Blindness::Errors => {
+                self.say(CallResult::Line { pipe: Pipe::Err, seen: Stamp::now(), text: "No such file or directory".into(), more: false });
+                i32::from(lists_processes)
+            }
+        };
+        Some(CallResult::Exited { code: Some(code), signal: None })
     }
 
     /// The faults' scripts: signals, what became of processes, rules.

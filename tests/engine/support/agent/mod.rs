@@ -71,6 +71,16 @@ struct Inner {
     paused: Vec<(String, String)>,
     /// Processes that have ended, and for how many samples they are not back yet; by node and name.
     between: BTreeMap<(String, String), u32>,
+    blindness: Option<Blindness>,
+}
+
+/// How nodes withhold the evidence of faults. Their proxies report no call either.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Blindness {
+    /// Scripts succeed and print nothing.
+    Empty,
+    /// Scripts print an error, and end with code 0 as a pipeline does. Signals are sent, but processes cannot be listed afterwards.
+    Errors,
 }
 
 /// What a proxy was told to disturb.
@@ -147,6 +157,11 @@ impl Nodes {
     /// The proxy of this node dies when kubeadm calls this.
     pub(crate) fn proxy_dies(&self, node: &str, method: &str) {
         self.lock().dying.push((node.to_owned(), method.to_owned()));
+    }
+
+    /// No node shows any evidence of a fault.
+    pub(crate) fn blind(&self, blindness: Blindness) {
+        self.lock().blindness = Some(blindness);
     }
 
     /// No node has nft.
@@ -383,6 +398,9 @@ impl One {
 
     /// joinder's own scripts, by what they do.
     fn script(&self, script: &str, args: &[String]) -> CallResult {
+        if let Some(result) = self.blind_script(script, args) {
+            return result;
+        }
         if let Some(said) = self.fault_script(script, args) {
             return said;
         }

@@ -1,0 +1,199 @@
+//! Searches the log of one component in one node.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use thiserror::Error;
+
+use crate::agent::{AgentError, Output, PROBE_SOURCE};
+use crate::cluster::node::{Node, NodeError};
+use crate::sys::wait::timeout;
+
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
+const SCRIPT: &str = include_str!("search.sh");
+
+/// A search for a text in the lines since a time.
+pub(super) struct Search<'a> {
+    pub(super) component: &'a str,
+    pub(super) text: &'a str,
+    pub(super) from: Timestamp,
+    /// Did the component run at that time? Then a log that begins later is incomplete.
+    pub(super) was_running: bool,
+}
+
+/// The result of a search in a log that could be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SearchResult {
+    Found,
+    NotFound,
+    /// The component has never run, so it has no log.
+    NeverRan,
+}
+
+/// Why it is unknown whether a log contains the text.
+#[derive(Debug, Error)]
+pub(super) enum SearchError {
+    #[error(transparent)]
+    Agent(#[from] AgentError),
+    #[error(transparent)]
+    Node(#[from] NodeError),
+    #[error("the search did not end in time")]
+    TimedOut,
+    #[error("its log is empty")]
+    Empty,
+    #[error("{0}")]
+    Unread(String),
+}
+
+impl Search<'_> {
+    pub(super) async fn run_in(&self, node: &Node) -> Result<SearchResult, SearchError> {
+        match node.etcd_log() {
+            Some(file) => self.search_etcd_file(&String::from_utf8_lossy(&node.read(file).await?)),
+            None => timeout(SEARCH_TIMEOUT, self.run_script(node)).await.map_err(|_| SearchError::TimedOut)?,
+        }
+    }
+
+    async fn run_script(&self, node: &Node) -> Result<SearchResult, SearchError> {
+        let mut process = node.agent().run(self.command("/var"));
+        let mut last_line = None;
+        loop {
+            match process.next().await? {
+                Output::Line { text, .. } => last_line = Some(text),
+                Output::Exited { code, .. } => return result_of_script(code, last_line),
+            }
+        }
+    }
+
+    fn command(&self, root: &str) -> Vec<String> {
+        // containerd's timestamps are compared as text
+        let from = format!("{:.9}", self.from);
+        let second = self.from.as_second().to_string();
+        let was_running = self.was_running.to_string();
+        let ignored = if self.component == "etcd" { probe_address() } else { String::new() };
+
+        ["bash", "-c", SCRIPT, "joinder", self.component, self.text, &from, &second, &was_running, &ignored, root].map(str::to_owned).into()
+    }
+
+    /// Searches the log of an etcd that runs without Kubernetes.
+    fn search_etcd_file(&self, log: &str) -> Result<SearchResult, SearchError> {
+        if log.trim().is_empty() {
+            return Err(SearchError::Empty);
+        }
+
+        let ignored = probe_address();
+        let is_found = lines_since(log, self.from).any(|line| line.contains(self.text) && !line.contains(&ignored));
+        Ok(if is_found { SearchResult::Found } else { SearchResult::NotFound })
+    }
+}
+
+/// How etcd's log names the connections that joinder opens to see them refused.
+fn probe_address() -> String {
+    format!("{PROBE_SOURCE}:")
+}
+
+fn result_of_script(code: Option<i32>, last_line: Option<String>) -> Result<SearchResult, SearchError> {
+    match code {
+        Some(0) => Ok(SearchResult::Found),
+        Some(10) => Ok(SearchResult::NotFound),
+        Some(11) => Ok(SearchResult::NeverRan),
+        Some(code) => Err(SearchError::Unread(last_line.unwrap_or_else(|| format!("the search ended with exit code {code}")))),
+        None => Err(SearchError::Unread("the search was killed".into())),
+    }
+}
+
+/// The lines of etcd's own log since a time. Lines without a timestamp, as in a panic, belong to the line before them.
+fn lines_since(log: &str, from: Timestamp) -> impl Iterator<Item = &str> {
+    let time = |line: &str| line.split_once(r#""ts":""#)?.1.split('"').next()?.parse::<Timestamp>().ok();
+    let mut is_new = false;
+    log.lines().filter(move |line| {
+        is_new = time(line).map_or(is_new, |at| at >= from);
+        is_new
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt;
+    use std::process::Command;
+
+    use super::*;
+
+    const OLD: &str = "2026-12-01T09:59:00.000000000Z stderr F old panic\n";
+    const NEW: &str = "2026-12-01T10:00:05.000000000Z stderr F all well\n";
+    const PANIC: &str = "2026-12-01T10:00:06.000000000Z stderr F panic\n";
+
+    fn search(component: &str, was_running: bool) -> Search<'_> {
+        Search { component, text: "panic", from: "2026-12-01T10:00:01Z".parse().expect("a time"), was_running }
+    }
+
+    /// Runs the script on these files; those in `bin` replace programs.
+    fn run_script(search: &Search<'_>, files: &[(String, &str)]) -> String {
+        let root = tempfile::tempdir().expect("a folder");
+        for (name, content) in files {
+            let path = root.path().join(name);
+            std::fs::create_dir_all(path.parent().expect("a folder")).expect("created");
+            std::fs::write(&path, content).expect("written");
+            std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).expect("changed");
+        }
+
+        let root = root.path().display().to_string();
+        let command = search.command(&root);
+        let output = Command::new(&command[0]).args(&command[1..]).env("PATH", format!("{root}/bin:/usr/bin:/bin")).output().expect("bash");
+
+        let last_line = String::from_utf8_lossy(&output.stdout).lines().last().map(str::to_owned);
+        result_of_script(output.status.code(), last_line).map_or_else(|error| error.to_string(), |result| format!("{result:?}"))
+    }
+
+    #[test]
+    fn a_journal_that_is_unreadable_or_incomplete_proves_nothing() {
+        let (never_started, started) = ("echo 0", "echo 77");
+        for (journalctl, systemctl, was_running, expected) in [
+            ("echo 1.0 panic", started, true, "Found"),
+            ("echo 1.0 all well", started, true, "NotFound"),
+            ("true", never_started, false, "NeverRan"),
+            ("exit 1", started, true, "the log cannot be read"),
+            ("echo 1.0 all well; exit 1", started, true, "the log cannot be read"),
+            ("true", started, false, "the journal is empty"),
+            ("echo 4000000000.0 all well", started, true, "the journal has lost"),
+            ("echo 4000000000.0 all well", started, false, "NotFound"),
+            ("echo 1.0 all well", "exit 3", true, "journald does not run"),
+        ] {
+            let result =
+                run_script(&search("kubelet", was_running), &[("bin/journalctl".into(), journalctl), ("bin/systemctl".into(), systemctl)]);
+            assert!(result.starts_with(expected), "{journalctl}: {result}");
+        }
+    }
+
+    #[test]
+    fn a_pod_log_that_is_unreadable_or_incomplete_proves_nothing() {
+        let probe = format!("2026-12-01T10:00:06.000000000Z stderr F panic from {PROBE_SOURCE}:4711\n");
+        for (logs, was_running, expected) in [
+            (&[("0.log", OLD), ("1.log", PANIC)][..], true, "Found"),
+            (&[("0.log", NEW), ("0.log.20261201-100004", PANIC)], true, "Found"),
+            (&[("0.log", OLD), ("1.log", NEW)], true, "NotFound"),
+            (&[("0.log", OLD), ("1.log", probe.as_str())], true, "NotFound"),
+            (&[("0.log", NEW)], false, "NotFound"),
+            (&[], false, "it has no such log"),
+            (&[("0.log", "")], false, "its log is empty"),
+            (&[("0.log", NEW)], true, "its log has lost"),
+            (&[("3.log", NEW)], false, "its log has lost"),
+            (&[("0.log", OLD), ("0.log.20261201-100004.gz", "damaged")], true, "the log cannot be read"),
+        ] {
+            let files: Vec<_> = logs.iter().map(|(name, log)| (format!("log/pods/kube-system_etcd-a_1/etcd/{name}"), *log)).collect();
+            let result = run_script(&search("etcd", was_running), &files);
+            assert!(result.starts_with(expected), "{logs:?}: {result}");
+        }
+    }
+
+    #[test]
+    fn lines_of_etcds_own_file_count_from_their_own_time_on() {
+        let old = "{\"ts\":\"2026-12-01T10:00:00.5Z\",\"msg\":\"old\"}\nold panic\n";
+        let new = format!("{old}{{\"ts\":\"2026-12-01T10:00:01Z\",\"msg\":\"new\"}}\n");
+        let result = |log: &str| search("etcd", true).search_etcd_file(log).ok();
+
+        assert_eq!(result(old), Some(SearchResult::NotFound));
+        assert_eq!(result(&format!("{new}panic: new")), Some(SearchResult::Found));
+        assert_eq!(result(&format!("{new}panic from {PROBE_SOURCE}:4711")), Some(SearchResult::NotFound));
+        assert_eq!(result(""), None);
+    }
+}
