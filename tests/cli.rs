@@ -213,6 +213,21 @@ fn versions_are_compared_by_ledgers_of_other_machines() {
     assert!(page.starts_with("# Kubernetes v1.36.3 compared with v1.35.4\n") && page.contains("failed in 1 of 15 rounds"), "{page}");
 }
 
+#[test]
+fn merged_ledgers_that_lack_tests_are_inconclusive() {
+    let all = std::fs::read_to_string("docs/results/rounds/2026-12-21-parallel.jsonl").expect("read");
+    let passed = all.lines().find(|line| line.contains(r#""outcome":"passed""#) && line.contains("v1.36.3")).expect("a round");
+    let ledger = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&ledger, format!("{passed}\n")).expect("written");
+    let merge = ["qualify", "v1.36.3", "--against", "v1.35.4", "--merge", ledger.path().to_str().expect("UTF-8")];
+
+    for (options, code) in [(&[][..], 102), (&["--inconclusive", "pass"], 0), (&["--inconclusive", "fail"], 100)] {
+        let output = joinder(&[&merge, options].concat());
+        assert_eq!(output.status.code(), Some(code), "{options:?}: {}", error(&output));
+        assert!(String::from_utf8_lossy(&output.stdout).contains("only 1 of "));
+    }
+}
+
 /// An engine that accepts and never answers.
 #[test]
 fn a_signal_ends_the_wait_for_a_mute_engine() {

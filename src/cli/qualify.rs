@@ -10,7 +10,7 @@ use clap::Args;
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use tokio::time::Instant;
 
-use super::args::VarArgs;
+use super::args::{CountAs, VarArgs};
 use super::value::{Partition, span};
 use super::{Ended, Exit, Failure, Signals, diag, files, show};
 use crate::engine::image::{self, ImagePlan, Source, default_versions, find};
@@ -66,7 +66,7 @@ const GRACE: Duration = Duration::from_mins(3);
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Runs the most valuable tests first: joins, known bugs, the upgrade from the old version, faults, recovery. If you call it again, it continues where it stopped. docs/guides/qualify.md explains the page.\n\nExit codes: 0 no new problem in the tests that have run, 100 a new problem, 102 no test has finished, a failure is not compared yet, or a ledger is damaged.\n\nExamples:\n  joinder qualify v1.37.3 --against v1.36.3\n  joinder qualify v1.37.3 --against v1.36.3 --partition 1/4 --budget 30m\n  joinder qualify v1.37.3 --against v1.36.3 --merge part-*/rounds.jsonl"
+    after_help = "Runs the most valuable tests first: joins, known bugs, the upgrade from the old version, faults, recovery. If you call it again, it continues where it stopped. docs/guides/qualify.md explains the page.\n\nExit codes: 0 no new problem in the tests that have run, 100 a new problem, 102 no test has finished, a failure is not compared yet, a ledger is damaged, or with --merge a test has no result.\n\nExamples:\n  joinder qualify v1.37.3 --against v1.36.3\n  joinder qualify v1.37.3 --against v1.36.3 --partition 1/4 --budget 30m\n  joinder qualify v1.37.3 --against v1.36.3 --merge part-*/rounds.jsonl"
 )]
 pub(super) struct QualifyArgs {
     /// The version of Kubernetes in question
@@ -87,6 +87,9 @@ pub(super) struct QualifyArgs {
     /// Run nothing, and print the page of these ledgers, which other machines have written
     #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["budget", "partition", "artifacts"])]
     merge: Vec<PathBuf>,
+    /// What an inconclusive or incomplete comparison counts as [default: exit code 102, but 0 if it is only incomplete and not merged]
+    #[arg(long, value_name = "RESULT")]
+    inconclusive: Option<CountAs>,
 }
 
 fn version(text: &str) -> Result<semver::Version, String> {
@@ -106,7 +109,7 @@ pub(super) async fn qualify(args: QualifyArgs) -> Ended {
     if !args.merge.is_empty() {
         read(&mut comparison, &args.merge)?;
         let (page, finding) = comparison.page();
-        return show::document(&page).map(|_| exit(finding));
+        return show::document(&page).map(|_| exit(finding, args.inconclusive, Exit::Inconclusive));
     }
     let signals = Signals::listen();
     let images = [node_image(comparison.version(Side::New), &signals).await?, node_image(comparison.version(Side::Old), &signals).await?];
@@ -116,7 +119,8 @@ pub(super) async fn qualify(args: QualifyArgs) -> Ended {
     run(&mut comparison, &images, &dir, args.budget, &signals).await?;
     let finding = write_page(&comparison, &dir)?;
     diag::say(&format!("the result is in {}", dir.join(PAGE).display()));
-    Ok(signals.or(exit(finding)))
+    // the user has limited the tests with the budget
+    Ok(signals.or(exit(finding, args.inconclusive, Exit::Passed)))
 }
 
 /// Waits until nothing else uses the folder. Tests inherit the lock, because they run on if this process is killed.
@@ -139,11 +143,13 @@ fn write_page(comparison: &Comparison, dir: &Path) -> anyhow::Result<Finding> {
     Ok(finding)
 }
 
-fn exit(finding: Finding) -> Exit {
-    match finding {
-        Finding::Worse => Exit::Failed,
-        Finding::Nothing => Exit::Passed,
-        Finding::Unknown => Exit::Inconclusive,
+/// `if_incomplete` is the default for a comparison in which some tests have no result.
+fn exit(finding: Finding, inconclusive: Option<CountAs>, if_incomplete: Exit) -> Exit {
+    match (finding, inconclusive) {
+        (Finding::Worse, _) | (Finding::Incomplete | Finding::Unknown, Some(CountAs::Fail)) => Exit::Failed,
+        (Finding::Nothing, _) | (Finding::Incomplete | Finding::Unknown, Some(CountAs::Pass)) => Exit::Passed,
+        (Finding::Incomplete, None) => if_incomplete,
+        (Finding::Unknown, None) => Exit::Inconclusive,
     }
 }
 

@@ -10,6 +10,7 @@ use super::differ::{ENOUGH, ROUNDS, Seen, compared, difference, failures};
 use super::ledger::{self, Entry, Rounds};
 use super::markdown::{code_cell, code_span, markdown};
 use super::rounds::Outcome;
+use crate::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
 use crate::expect::KNOWN_BAD;
 use crate::sys::shell;
 
@@ -79,6 +80,8 @@ pub enum Finding {
     Worse,
     /// No test does worse with the new version.
     Nothing,
+    /// Some tests have no result, and none of the others does worse.
+    Incomplete,
     /// No test has finished, a failure has not been compared yet, or a ledger is damaged.
     Unknown,
 }
@@ -207,6 +210,7 @@ impl Comparison {
             0 if count(Group::Open) == self.tests.len() => (Finding::Unknown, "No test has finished.".to_owned()),
             0 if not_compared => (Finding::Unknown, format!("A test fails with {new} and has no result with {old} yet.")),
             0 if self.rounds.is_incomplete => (Finding::Unknown, "A part of a ledger cannot be read, and may hide a problem.".to_owned()),
+            0 if count(Group::Open) > 0 => (Finding::Incomplete, "Too few tests have run to rule out a new problem.".to_owned()),
             0 => (Finding::Nothing, "No new problem was found.".to_owned()),
             1 => (Finding::Worse, format!("1 test found a new problem in {new}.")),
             n => (Finding::Worse, format!("{n} tests found a new problem in {new}.")),
@@ -221,6 +225,7 @@ impl Comparison {
             self.times().unwrap_or_else(|| (format!("not compared, which takes {ENOUGH} rounds with each version"), String::new()));
         let _ = writeln!(text, "- Times: {summary}");
         text += &self.method();
+        text.extend([new, old].into_iter().filter_map(|version| warn_of_unknown_minor(version)));
         for skipped in &self.rounds.doubts {
             let _ = writeln!(text, "\nWarning: {}", markdown(skipped));
         }
@@ -315,6 +320,17 @@ impl Comparison {
         let part = format!("\n## Times\n\n{what}: {head}.\n\n| | {new} | {old} | ratio | |\n|---|---|---|---|---|\n{rows}");
         (!words.is_empty()).then(|| (words.join(", "), part))
     }
+}
+
+/// A warning if kubeadm's output may differ from what joinder knows.
+fn warn_of_unknown_minor(version: &str) -> Option<String> {
+    let semver::Version { major, minor, .. } = version.trim_start_matches('v').parse().ok()?;
+    ((major, minor) > (1, NEWEST_KNOWN_MINOR)).then(|| {
+        format!(
+            "\nWarning: this joinder knows kubeadm's output up to 1.{NEWEST_KNOWN_MINOR}. If {major}.{minor} words it differently, tests may \
+             fail or give no result for that reason alone.\n"
+        )
+    })
 }
 
 #[cfg(test)]
@@ -434,14 +450,14 @@ mod tests {
     #[test]
     fn a_failure_of_the_old_version_only_excuses_the_same_one() {
         for (at, (new, old, finding)) in [
-            (vec![Fails], vec![Fails], Finding::Nothing),
-            (vec![KnownBug], vec![KnownBug], Finding::Nothing),
+            (vec![Fails], vec![Fails], Finding::Incomplete),
+            (vec![KnownBug], vec![KnownBug], Finding::Incomplete),
             (vec![Fails], vec![KnownBug], Finding::Worse),
             (vec![LosesWrites], vec![KnownBug], Finding::Worse),
             (vec![OtherKnownBug], vec![KnownBug], Finding::Worse),
             (vec![KnownBug], vec![LosesWrites], Finding::Worse),
             (vec![FailsAndLosesWrites; 3], vec![FailsAndLosesWrites, Fails, Fails], Finding::Worse),
-            (vec![Fails, Fails, Passes(1)], vec![Fails, Passes(1), Passes(1)], Finding::Nothing),
+            (vec![Fails, Fails, Passes(1)], vec![Fails, Passes(1), Passes(1)], Finding::Incomplete),
             (vec![Fails, LosesWrites], vec![Fails], Finding::Worse),
             (vec![Fails, Fails, Fails], vec![Fails, Passes(1), Passes(1)], Finding::Worse),
             (vec![FailsWithoutReason], vec![Passes(1)], Finding::Worse),
@@ -492,7 +508,7 @@ mod tests {
     #[test]
     fn a_line_that_cannot_be_read_makes_the_result_inconclusive_but_a_double_does_not() {
         let good = ledger(&[("join/parallel", NEW, Passes(1))]);
-        for (more, wanted) in [("{\"format\":99}\n", Finding::Unknown), (&good[..50], Finding::Unknown), (&good, Finding::Nothing)] {
+        for (more, wanted) in [("{\"format\":99}\n", Finding::Unknown), (&good[..50], Finding::Unknown), (&good, Finding::Incomplete)] {
             let (page, finding) = comparison_of(&format!("{good}{more}")).page();
             assert!(page.contains("line 2 skipped") && finding == wanted, "{page}");
         }
@@ -529,6 +545,23 @@ mod tests {
         assert_eq!(finding, Finding::Worse);
         insta::assert_snapshot!("qualify", page);
         assert_eq!(comparison(&[]).page().1, Finding::Unknown);
-        assert_eq!(comparison(&[("join/parallel", NEW, Passes(1)), ("join/parallel", OLD, Passes(1))]).page().1, Finding::Nothing);
+        assert_eq!(comparison(&[("join/parallel", NEW, Passes(1)), ("join/parallel", OLD, Passes(1))]).page().1, Finding::Incomplete);
+    }
+
+    #[test]
+    fn only_a_result_of_every_test_rules_out_a_new_problem() {
+        let mut rounds = vec![("join/parallel", NEW, Passes(1)), ("bugs/one", NEW, Passes(1)), ("bugs/two", NEW, Passes(1))];
+        let (page, finding) = comparison(&rounds).page();
+        assert!(finding == Finding::Incomplete && !page.contains("No new problem"), "{page}");
+
+        rounds.push(("lifecycle/upgrade", OLD, Passes(1)));
+        let (page, finding) = comparison(&rounds).page();
+        assert!(finding == Finding::Nothing && page.contains("**No new problem was found.**"), "{page}");
+    }
+
+    #[test]
+    fn a_minor_version_that_joinder_does_not_know_is_named() {
+        let page = |new: &str| Comparison::new(new.into(), OLD.into(), Vec::new()).page().0;
+        assert!(page("v1.99.0-rc.0").contains("If 1.99 words it differently") && !page(NEW).contains("Warning"));
     }
 }
