@@ -10,7 +10,7 @@ use super::backup::FILE;
 use super::etcdctl::error_in;
 use super::reset::delete_object;
 use super::{Needs, Result, RunStep, Shape, StepError, TaskContext, World, each};
-use crate::cluster::node::{Node, NodeError};
+use crate::cluster::node::{Node, NodeError, path};
 use crate::cluster::{Cluster, peer_url, select, status};
 use crate::event::{Event, MemberId, NodeChange};
 use crate::sys::clock::Stamp;
@@ -23,6 +23,8 @@ const NEW: &str = "/var/lib/etcd-restored";
 const COPY: &str = "/var/lib/etcd-restore.db";
 /// Where the manifests are while etcd and the API server must not run.
 const HELD: &str = "/etc/kubernetes/held";
+/// Where etcd's image is mounted.
+const IMAGE_ROOT: &str = "/run/etcd-image";
 /// Time limit of one command.
 const ASK: Duration = Duration::from_secs(30);
 /// Time limit for writing the data of a backup.
@@ -37,15 +39,22 @@ if [ -e "$1" ]; then stat -c %Y "$1"; fi"#;
 const MEMBER_NAME: &str = r#"cat /etc/kubernetes/manifests/etcd.yaml "$1/etcd.yaml" 2>/dev/null | sed -n 's/^ *- --name=//p' | tail -n 1"#;
 /// Writes the data of the backup into a new folder, with the program in etcd's image. A backup contains the cluster's CA, because each
 /// namespace has it in a `ConfigMap`.
+///
+/// Kubernetes' images of etcd up to 3.5.21 and 3.6.4 have no `etcdutl`. In 3.5 `etcdctl` can restore too; in 3.6 only the node's own `etcdutl` can.
 const UNPACK_BACKUP: &str = r#"set -eu
-backup=$1 new=$2 held=$3 ca=/etc/kubernetes/pki/ca.crt
-shift 3
+backup=$1 new=$2 held=$3 root=$4 ca=$5
+shift 5
 image=$(cat /etc/kubernetes/manifests/etcd.yaml "$held/etcd.yaml" 2>/dev/null | sed -n 's/^ *image: //p')
-root=/run/etcd-image
-[ -e $root/usr ] || { mkdir -p $root && ctr -n k8s.io images mount "$image" $root; } >/dev/null
+[ -e "$root/usr" ] || { mkdir -p "$root" && ctr -n k8s.io images mount "$image" "$root"; } >/dev/null
+bin=$root/usr/local/bin
+if [ -x "$bin/etcdutl" ]; then program=$bin/etcdutl
+elif "$bin/etcdctl" version 2>/dev/null | grep -q '^etcdctl version: 3\.5\.'; then program=$bin/etcdctl
+elif ! program=$(command -v etcdutl); then
+  echo "Error: the image $image has no etcdutl: copy the one of its release of etcd to /usr/local/bin in the node"; exit 1
+fi
 rm -rf "$new"
-$root/usr/local/bin/etcdutl snapshot restore "$backup" --data-dir "$new" "$@" 2>&1
-grep -aqF -- "$(sed -n 5p $ca)" "$backup" || { echo "Error: the backup is of another cluster: it does not contain $ca"; exit 1; }"#;
+"$program" snapshot restore "$backup" --data-dir "$new" "$@" 2>&1
+grep -aqF -- "$(sed -n 5p "$ca")" "$backup" || { echo "Error: the backup is of another cluster: it does not contain $ca"; exit 1; }"#;
 /// Makes the kubelet stop the API server and etcd.
 const HOLD: &str = r#"set -eu
 mkdir -p "$1"
@@ -77,6 +86,8 @@ systemctl restart kubelet"#;
 ///
 /// Stops the API servers and etcd, gives all members the data of the same file, and starts them as a new cluster. Everything written after
 /// the backup is gone; `lostWrites` reports it, and does not count it as lost. The replaced data stays in `/var/lib/etcd-before-restore.*`.
+///
+/// Uses `etcdutl` of etcd's image. If the image has none, it uses the image's `etcdctl` with etcd 3.5, and otherwise the node's `etcdutl`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Restore {
@@ -196,7 +207,8 @@ impl Restoring<'_> {
             node.write(COPY, 0o600, backup).await?;
             let url = peer_url(node.address);
             let name = member_name(node).await?;
-            let mut args = vec![COPY, NEW, HELD, "--name", &name, "--initial-cluster", &members, "--initial-cluster-token", &token];
+            let mut args = vec![COPY, NEW, HELD, IMAGE_ROOT, path::CA];
+            args.extend(["--name", &name, "--initial-cluster", &members, "--initial-cluster-token", &token]);
             args.extend(["--initial-advertise-peer-urls", &url]);
             if bump_revision {
                 args.extend(["--bump-revision", "1000000000", "--mark-compacted"]);
@@ -261,5 +273,69 @@ impl Restoring<'_> {
             self.world.until(&format!("{}: {what}", node.name), SETTLE, self.stop, async || check(node).await).await
         })
         .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+    use std::path::Path;
+    use std::process::Command;
+
+    use super::*;
+    use crate::sys::file::write_atomic;
+
+    const IN_IMAGE: &str = "image/usr/local/bin";
+    const IN_NODE: &str = "node";
+
+    /// Runs [`UNPACK_BACKUP`] with these programs of this version of etcd, and returns its output. Each program prints how it was called.
+    fn unpack_with(version: &str, programs: &[(&str, &str)]) -> String {
+        let folder = tempfile::tempdir().expect("a folder");
+        let root = folder.path();
+        for place in [IN_IMAGE, IN_NODE] {
+            std::fs::create_dir_all(root.join(place)).expect("a folder");
+        }
+
+        // the script sees no other programs, so an etcdutl of this machine changes nothing
+        for tool in ["cat", "sed", "grep", "rm"] {
+            symlink(Path::new("/bin").join(tool), root.join(IN_NODE).join(tool)).expect("a link");
+        }
+        for (place, name) in programs {
+            let script =
+                format!("#!/bin/sh\nif [ $1 = version ]; then echo '{name} version: {version}'; else echo \"{place}/{name} $*\"; fi\n");
+            write_atomic(&root.join(place).join(name), script.as_bytes(), 0o755).expect("a program");
+        }
+        for file in ["backup", "ca"] {
+            std::fs::write(root.join(file), "1\n2\n3\n4\n5\n").expect("a file");
+        }
+
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", UNPACK_BACKUP, "sh", "backup", "new", "held", "image", "ca", "--name", "cp1"]);
+        let output = shell.current_dir(root).env("PATH", root.join(IN_NODE)).output().expect("a shell");
+        let text = String::from_utf8_lossy(&output.stdout).into_owned();
+        assert_eq!(output.status.success(), !text.starts_with("Error: "), "{output:?}");
+        text
+    }
+
+    #[test]
+    fn a_backup_is_unpacked_by_a_program_that_can_do_it() {
+        let etcdctl = (IN_IMAGE, "etcdctl");
+        let (etcdutl, node_etcdutl) = ((IN_IMAGE, "etcdutl"), (IN_NODE, "etcdutl"));
+
+        for (version, programs, (place, name)) in [
+            ("3.5.24", &[etcdctl, etcdutl, node_etcdutl][..], etcdutl),
+            ("3.5.21", &[etcdctl, node_etcdutl], etcdctl),
+            ("3.6.4", &[etcdctl, node_etcdutl], node_etcdutl),
+        ] {
+            let call = format!("{place}/{name} snapshot restore backup --data-dir new --name cp1\n");
+            assert_eq!(unpack_with(version, programs), call, "{version}");
+        }
+    }
+
+    #[test]
+    fn without_such_a_program_the_error_says_what_to_do() {
+        let output = unpack_with("3.6.4", &[(IN_IMAGE, "etcdctl")]);
+
+        assert!(error_in(&output).contains("has no etcdutl: copy the one of its release"), "{output}");
     }
 }
