@@ -7,7 +7,7 @@ use std::path::Path;
 use joinder::kinder::plans;
 use joinder::runner::{Plan, Request, Step};
 
-const KINDS: [&str; 3] = ["regression", "by-design", "guard"];
+const KINDS: [&str; 4] = ["regression", "open", "by-design", "guard"];
 
 struct Bug {
     name: String,
@@ -63,8 +63,9 @@ fn bugs() -> Vec<Bug> {
 fn each_says_its_kind_and_its_versions() {
     for bug in bugs() {
         let name = &bug.name;
-        assert!(bug.good.is_some(), "{name}: no line `# good: VAR VERSION, …`");
-        assert_eq!(bug.bad.is_some(), bug.kind == "regression", "{name}: a regression has bad versions, and nothing else has");
+        let is_open = bug.kind == "open";
+        assert_eq!(bug.good.is_none(), is_open, "{name}: all but an open bug have a line `# good: VAR VERSION, …`");
+        assert_eq!(bug.bad.is_some(), is_open || bug.kind == "regression", "{name}: only a regression and an open bug have bad versions");
         let named: Vec<&String> = bug.cases.iter().map(|(version, _, _)| version).collect();
         assert_eq!(named.iter().collect::<BTreeSet<_>>().len(), named.len(), "{name}: a version twice: {named:?}");
     }
@@ -84,6 +85,18 @@ fn known_bad_means_just_the_bad_versions() {
                 assert!(about.iter().all(|entry| entry.strict && entry.fails.error.is_some()), "{} with {version} is not exact", bug.name);
             }
         }
+    }
+}
+
+/// A minor version that `knownBad` lacks counts as good, so its users would get a failure that nothing explains.
+#[test]
+fn bugs_without_a_fix_are_known_in_the_newest_version_whose_code_was_read() {
+    for name in ["etcd-rollback", "rollback-loses-writes", "rollback-when-full", "reset-while-api-is-away"] {
+        let path = root().join(format!("workflows/bugs/{name}.yaml"));
+        let loaded = plans(&path, &Request::default()).unwrap_or_else(|problems| panic!("{name}: {problems}"));
+
+        let known_bad = &loaded.plans[0].known_bad;
+        assert!(known_bad.iter().any(|entry| entry.is_about(Some("v1.38.0-rc.0"), None)), "{name}");
     }
 }
 

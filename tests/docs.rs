@@ -368,6 +368,39 @@ fn workflows_run_every_command_of_the_guides_without_joinder() {
     }
 }
 
+/// `kubeadm reset` alone can take etcd's quorum, or the member of another machine.
+#[test]
+fn pages_that_advise_a_reset_link_to_the_safe_way() {
+    let is_advice = |page: &String| {
+        page.starts_with("docs/findings/") || ["docs/errors.md", "docs/faults.md", "docs/guides/recovery.md"].contains(&&**page)
+    };
+
+    for page in pages().into_iter().filter(is_advice) {
+        let text = read(&page);
+        assert!(!text.contains("kubeadm reset") || text.contains("#reset-a-control-plane)"), "{page}");
+    }
+}
+
+/// That a guide and its workflow are equal is not enough: these parts must not be lost from both.
+#[test]
+fn commands_in_the_docs_have_their_safeguards() {
+    let safeguards = [
+        // bugs/reset-removes-replacement
+        ("kubeadm reset", "rm -f /etc/kubernetes/admin.conf\n"),
+        // bugs/restore-keeps-identity
+        ("snapshot restore", "--initial-cluster-token"),
+    ];
+    let all: Vec<Block> = pages().iter().flat_map(|page| blocks(page)).filter(|block| block.kind == "sh").collect();
+
+    for (command, safeguard) in safeguards {
+        let with_command: Vec<&Block> = all.iter().filter(|block| block.text.contains(command)).collect();
+        assert!(!with_command.is_empty(), "no block has `{command}`");
+        for block in with_command {
+            assert!(block.text.contains(safeguard), "{}:{}: `{command}` without `{safeguard}`", block.doc, block.line);
+        }
+    }
+}
+
 /// `scripts/verify-breaks` compares each run with that line.
 #[test]
 fn each_workflow_that_breaks_something_says_how_it_fails() {

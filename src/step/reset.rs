@@ -35,6 +35,9 @@ const DELETE_NODE: &str =
 ///
 /// Also removes the node from the load balancer, checks that its etcd member is gone, and deletes its Node object. CNI configuration
 /// and network rules are kept, as kubeadm does not remove them.
+///
+/// kubeadm deletes etcd's data even if it could not remove the member, and the step then fails. Outside of tests,
+/// [remove the member first](../guides/recovery.md#reset-a-control-plane).
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Reset {

@@ -14,7 +14,7 @@ cluster:
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 3
 knownBad:
-- kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3"}
+- kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
   issue: kubernetes/kubernetes#143432
   fails: {step: etcd answers, error: tocommit}
 tasks:

@@ -19,7 +19,7 @@ cluster:
 # the member has also forgotten its vote: a term can have two leaders
 invariants: {off: [one-leader]}
 knownBad:
-- kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3"}
+- kubeadm: {"1.35": ">=1.35.11", "1.36": ">=1.36.7", "1.37": ">=1.37.3", "1.38": ">=1.38.0"}
   issue: kubernetes/kubernetes#143432
   fails: {step: the third returns, error: acknowledged writes are gone}
 tasks:

@@ -6,6 +6,13 @@ cluster:
   name: ca-rotated
   controlPlanes: 4
   workers: 1
+  # not the defaults, which the guide must not rely on
+  kubeadm: |
+    kind: ClusterConfiguration
+    encryptionAlgorithm: ECDSA-P256
+    ---
+    kind: KubeletConfiguration
+    serverTLSBootstrap: true
 tasks:
 - name: init
   timeout: 4m
@@ -13,15 +20,54 @@ tasks:
 - name: join
   timeout: 5m
   join: {nodes: [cp2, cp3, workers]}
+- name: kubelets get serving certificates
+  timeout: 3m
+  exec:
+    nodes: [cp1, cp2, cp3]
+    script: &approve |
+      export KUBECONFIG=/etc/kubernetes/admin.conf
+      until openssl verify -CAfile <(openssl x509 -in /etc/kubernetes/pki/ca.crt) /var/lib/kubelet/pki/kubelet-server-current.pem; do
+        kubectl get csr --field-selector spec.signerName=kubernetes.io/kubelet-serving -o name | xargs -r kubectl certificate approve
+        sleep 1
+      done
+- name: workloads that a rollout does not restart
+  exec:
+    nodes: cp1
+    script: |
+      export KUBECONFIG=/etc/kubernetes/admin.conf
+      pod='selector: {matchLabels: &app {app: none}}, template: {metadata: {labels: *app}, spec: {nodeSelector: *app, containers: [{name: none, image: none}]}}'
+      kubectl apply -f - <<END
+      apiVersion: apps/v1
+      kind: DaemonSet
+      metadata: {name: on-delete}
+      spec: {updateStrategy: {type: OnDelete}, $pod}
+      ---
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: paused}
+      spec: {replicas: 0, paused: true, $pod}
+      ---
+      apiVersion: apps/v1
+      kind: StatefulSet
+      metadata: {name: partitioned}
+      spec: {replicas: 0, serviceName: none, updateStrategy: {rollingUpdate: {partition: 1} }, $pod}
+      END
 - name: make new CAs
   exec:
     nodes: cp1
     script: |
       (
       set -e; umask 077
-      for ca in ca front-proxy-ca etcd-ca; do kubeadm init phase certs $ca --cert-dir /root/new; done
+      mkdir -p /root/new
+      config=$(kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system get configmap kubeadm-config -o 'jsonpath={.data.ClusterConfiguration}')
+      echo "$config" | sed 's,^certificatesDir: .*,certificatesDir: /root/new,' > /root/new/kubeadm.yaml
+      for ca in ca front-proxy-ca etcd-ca; do kubeadm init phase certs $ca --config /root/new/kubeadm.yaml; done
       kubeadm token create > /root/new/token
       )
+- name: they have the cluster's algorithm
+  exec:
+    nodes: cp1
+    script: for ca in ca front-proxy-ca etcd/ca; do openssl x509 -in /root/new/$ca.crt -noout -text | grep id-ecPublicKey; done
 - name: copy them to the others
   copy: {from: "cp1:/root/new", to: "cp2,cp3,workers:/root/"}
 - name: trust both
@@ -62,10 +108,21 @@ tasks:
       set -e; umask 077
       export KUBECONFIG=/etc/kubernetes/admin.conf
       until kubectl -n kube-system get configmap kube-root-ca.crt -o 'jsonpath={.data.ca\.crt}' | cmp - /etc/kubernetes/pki/ca.crt; do sleep 2; done
-      namespaces=$(kubectl get namespaces -o name)
-      for namespace in $namespaces; do kubectl -n ${namespace#*/} rollout restart deployment,daemonset,statefulset; done
-      for namespace in $namespaces; do kubectl -n ${namespace#*/} rollout status --timeout 15m deployment,daemonset,statefulset; done
+      columns=:.metadata.namespace,:.kind,:.metadata.name,:.spec.updateStrategy.type,:.spec.paused,:.spec.updateStrategy.rollingUpdate.partition
+      kubectl get deployment,daemonset,statefulset --all-namespaces --no-headers -o custom-columns=$columns > /root/new/workloads
+      manual='$4 == "OnDelete" || $5 == "true" || $6 + 0 > 0'
+      awk "$manual {next} 1" /root/new/workloads > /root/new/rolling
+      while read -r namespace kind name _; do kubectl -n $namespace rollout restart $kind/$name; done < /root/new/rolling
+      while read -r namespace kind name _; do kubectl -n $namespace rollout status --timeout 15m $kind/$name; done < /root/new/rolling
+      awk "$manual" /root/new/workloads | while read -r namespace kind name _; do echo "Delete the pods of $kind $namespace/$name yourself"; done
       )
+    output:
+      contains:
+      - daemonset.apps/kube-proxy restarted
+      - deployment.apps/coredns restarted
+      - pods of DaemonSet default/on-delete
+      - pods of Deployment default/paused
+      - pods of StatefulSet default/partitioned
 - name: use the new ones
   timeout: 10m
   exec:
@@ -91,11 +148,17 @@ tasks:
       cd /etc/kubernetes
       sed "s/client-certificate: .*/token: $(cat /root/new/token)/; /client-key: /d" kubelet.conf > bootstrap-kubelet.conf
       kubectl --kubeconfig bootstrap-kubelet.conf get --raw /api
-      rm -f /var/lib/kubelet/pki/kubelet-client-*
+      rm -f /var/lib/kubelet/pki/kubelet-client-* /var/lib/kubelet/pki/kubelet-server-*
       systemctl restart kubelet
       until openssl verify -CAfile /root/new/ca.crt /var/lib/kubelet/pki/kubelet-client-current.pem; do sleep 1; done
       rm bootstrap-kubelet.conf
       )
+- name: they get serving certificates of the new CA
+  description: it is the first one in ca.crt now
+  timeout: 3m
+  exec:
+    nodes: [cp1, cp2, cp3]
+    script: *approve
 - name: forget the old ones
   timeout: 10m
   exec:
@@ -129,8 +192,14 @@ tasks:
       (
       set -e; umask 077
       kubeadm init phase bootstrap-token
+      kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system delete secret --field-selector type=bootstrap.kubernetes.io/token
       kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system delete configmap extension-apiserver-authentication
       )
+- name: no token is left
+  exec:
+    nodes: cp1
+    command: [kubeadm, token, list]
+    output: {lacks: ["system:bootstrappers"]}
 - name: every port presents a certificate of the new CAs
   exec:
     nodes: [cp1, cp2, cp3]
@@ -141,6 +210,8 @@ tasks:
         $ask /root/new/${one#*/}.crt
         if $ask /root/old/pki/${one#*/}.crt; then echo "port ${one%%/*} has an old certificate"; exit 1; fi
       done
+- name: the next control plane gets a token
+  exec: {nodes: cp1, command: [kubeadm, init, phase, bootstrap-token, --config, /kind/kubeadm.conf]}
 - name: the next control plane gets the new CAs
   exec: {nodes: cp1, command: [kubeadm, init, phase, upload-certs, --upload-certs, --config, /kind/kubeadm.conf]}
 - name: it joins

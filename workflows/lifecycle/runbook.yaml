@@ -14,6 +14,29 @@ tasks:
 - name: join
   timeout: 5m
   join: {nodes: [cp2, cp3]}
+- name: an upgrade was killed
+  description: it has moved one manifest away, and written one key without its certificate
+  exec:
+    nodes: cp1
+    script: |
+      backup=/etc/kubernetes/tmp/kubeadm-backup-manifests-$(date +%F-%H-%M-%S)
+      mkdir -p "$backup"
+      mv /etc/kubernetes/manifests/kube-scheduler.yaml "$backup/"
+      while [ -n "$(crictl ps --name '^kube-scheduler$' -q)" ]; do sleep 1; done
+      openssl genrsa -out /etc/kubernetes/pki/apiserver.key 2048
+- name: put the manifest back
+  exec:
+    nodes: cp1
+    script: |
+      for name in etcd kube-apiserver kube-controller-manager kube-scheduler; do
+        manifest=/etc/kubernetes/manifests/$name.yaml
+        [ -e $manifest ] || cp "$(ls /etc/kubernetes/tmp/kubeadm-backup-manifests-*/$name.yaml | tail -n 1)" $manifest
+      done
+- name: the scheduler runs
+  timeout: 2m
+  exec:
+    nodes: cp1
+    script: until crictl ps | grep ' kube-scheduler '; do sleep 1; done
 - name: renew the certificates
   exec:
     nodes: cp1
@@ -46,8 +69,30 @@ tasks:
   join: {nodes: cp4}
   expect:
     members: {voters: 3, learners: 0, started: 3}
-- name: two more burn
-  fault: {id: more, do: {kill: {what: node, nodes: [cp2, cp4]}}}
+- name: the old machine comes back
+  heal: fire
+- name: it runs
+  wait: {until: running, nodes: cp3, within: 2m}
+- name: reset it
+  exec:
+    nodes: cp3
+    script: |
+      rm -f /etc/kubernetes/admin.conf
+      kubeadm reset --force
+      [ ! -e /var/lib/etcd/member ]
+    # kubeadm has not asked the cluster
+    output: {lacks: [Reading configuration]}
+  expect:
+    members: {voters: 3, learners: 0, started: 3}
+- name: note the cluster's ID
+  exec:
+    nodes: cp1
+    script: |
+      export KUBECONFIG=/etc/kubernetes/admin.conf pki=/etc/kubernetes/pki/etcd
+      etcdctl() { crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
+      etcdctl endpoint status --write-out fields | grep '"ClusterID"' | tee /root/old-id
+- name: all others burn
+  fault: {id: more, do: {kill: {what: node, nodes: [cp2, cp3, cp4]}}}
 - name: etcd is restarted, and answers nobody
   exec:
     nodes: cp1
@@ -73,7 +118,8 @@ tasks:
       held=$(mktemp -d /root/before-XXXX)
       mkdir -p /run/etcd-image
       [ -e /run/etcd-image/usr ] || ctr -n k8s.io images mount "$(sed -n 's/^ *image: //p' $manifests/etcd.yaml)" /run/etcd-image
-      /run/etcd-image/usr/local/bin/etcdutl snapshot restore "$(ls /root/etcd-*.db | tail -n 1)" --data-dir "$held/new" \
+      for program in /run/etcd-image/usr/local/bin/etcdutl /root/etcdutl /run/etcd-image/usr/local/bin/etcdctl; do [ -x $program ] && break; done
+      $program snapshot restore "$(ls /root/etcd-*.db | tail -n 1)" --data-dir "$held/new" --initial-cluster-token "restored-$(date +%s)" \
         --name "$name" --initial-cluster "$name=$url" --initial-advertise-peer-urls "$url" --bump-revision 1000000000 --mark-compacted
 
       mv $manifests/etcd.yaml $manifests/kube-apiserver.yaml "$held/"
@@ -86,6 +132,14 @@ tasks:
       systemctl restart kubelet
       echo "The cluster works again, with one member"
       )
+- name: the cluster has another ID
+  exec:
+    nodes: cp1
+    script: |
+      export KUBECONFIG=/etc/kubernetes/admin.conf pki=/etc/kubernetes/pki/etcd
+      etcdctl() { crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
+      id=$(etcdctl endpoint status --write-out fields | grep '"ClusterID"')
+      [ "$id" != "$(cat /root/old-id)" ] || { echo "old members could take the cluster over: it still has $id"; exit 1; }
 - name: new machines join
   timeout: 10m
   replace: {nodes: [cp2, cp4]}
