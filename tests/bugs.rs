@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use joinder::expect::{Affected, Build, Builds, KnownBad};
 use joinder::kinder::plans;
 use joinder::runner::{Plan, Request, Step};
 
@@ -71,6 +72,11 @@ fn each_says_its_kind_and_its_versions() {
     }
 }
 
+fn is_about(entry: &KnownBad, kubeadm: Option<&str>, etcd: Option<&str>) -> bool {
+    let release = |version: Option<&str>| version.map_or(Build::Unknown, |version| Build::Release(version.to_owned()));
+    entry.affects(&Builds { kubeadm: release(kubeadm), etcd: release(etcd) }) == Affected::Yes
+}
+
 #[test]
 fn known_bad_means_just_the_bad_versions() {
     for bug in bugs() {
@@ -80,7 +86,7 @@ fn known_bad_means_just_the_bad_versions() {
                 let upgraded =
                     plan.tasks.iter().find_map(|task| if let Step::Upgrade(upgrade) = &task.step { Some(&*upgrade.to) } else { None });
                 let (kubeadm, etcd) = (upgraded.or(plan.cluster.kubernetes.as_deref()), plan.cluster.etcd.version.as_deref());
-                let about: Vec<_> = plan.known_bad.iter().filter(|entry| entry.is_about(kubeadm, etcd)).collect();
+                let about: Vec<_> = plan.known_bad.iter().filter(|entry| is_about(entry, kubeadm, etcd)).collect();
                 assert_eq!(about.is_empty(), *good, "{} with {version}", bug.name);
                 assert!(about.iter().all(|entry| entry.strict && entry.fails.error.is_some()), "{} with {version} is not exact", bug.name);
             }
@@ -96,7 +102,7 @@ fn bugs_without_a_fix_are_known_in_the_newest_version_whose_code_was_read() {
         let loaded = plans(&path, &Request::default()).unwrap_or_else(|problems| panic!("{name}: {problems}"));
 
         let known_bad = &loaded.plans[0].known_bad;
-        assert!(known_bad.iter().any(|entry| entry.is_about(Some("v1.38.0-rc.0"), None)), "{name}");
+        assert!(known_bad.iter().any(|entry| is_about(entry, Some("v1.38.0-rc.0"), None)), "{name}");
     }
 }
 

@@ -38,7 +38,7 @@ fn replay(path: &Path) -> String {
     let rebuilt = rebuild(dir.path()).unwrap_or_else(|e| panic!("{name}: {e}"));
     assert_eq!(rebuilt.doubts, [""; 0], "{name}");
 
-    let (mut run, mut wrong, mut exit) = (Replay::default(), Vec::new(), 0);
+    let (mut run, mut wrong, mut exit) = (Replay::word_for_word(), Vec::new(), 0);
     for line in text.lines() {
         let told: Entry = serde_json::from_str(line).expect("an event");
         wrong.extend(run.apply(&told));
@@ -60,4 +60,22 @@ fn recorded_runs_are_read_without_a_warning_and_judged_again_as_they_were() {
         replays.into_iter().map(|replay| replay.join().expect("replayed")).collect()
     });
     insta::assert_snapshot!(all.concat());
+}
+
+#[test]
+fn the_replay_decides_the_case_by_itself() {
+    let mut text = String::new();
+    GzDecoder::new(fs::File::open("tests/data/runs/breaks-time.jsonl.gz").expect("opened")).read_to_string(&mut text).expect("read");
+
+    let mut replay = Replay::default();
+    let mut differences = Vec::new();
+    for line in text.lines() {
+        let mut entry: Entry = serde_json::from_str(line).expect("an event");
+        if let Event::CaseFinished { failed, .. } = &mut entry.event {
+            *failed = None;
+        }
+        differences.extend(replay.apply(&entry));
+    }
+
+    assert!(matches!(&differences[..], [difference] if difference.contains("was passed, and is now failed")), "{differences:?}");
 }

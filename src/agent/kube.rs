@@ -100,6 +100,11 @@ type Access = (String, Arc<ClientConfig>);
 /// its TLS session, which spares both sides most of the work.
 static ADMIN: Mutex<Option<(SystemTime, Access)>> = Mutex::new(None);
 
+/// The TLS settings of the administrator: it trusts the cluster's CA.
+pub(super) fn admin_tls() -> Result<Arc<ClientConfig>, Box<dyn Error>> {
+    Ok(kept_access(ADMIN_CONF)?.1)
+}
+
 fn kept_access(kubeconfig: &str) -> Result<Access, Box<dyn Error>> {
     if kubeconfig != ADMIN_CONF {
         return access(kubeconfig);

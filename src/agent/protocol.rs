@@ -1,14 +1,16 @@
 //! The messages between host and agent, one JSON object per line.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
+use super::inspect::InspectOptions;
 use super::load::Load;
 use super::proxy::Disturb;
 use crate::agent::etcd::{EtcdAccess, MemberChange};
+use crate::event::inspection::{AdvertisedUrl, Inspection, Neighbour};
 use crate::event::upstream::etcd::Failure;
 use crate::event::{ClientCall, EtcdCall, EtcdMetrics, EtcdSample, Kept, Member, Notice, Usage};
 use crate::sys::clock::Stamp;
@@ -157,6 +159,20 @@ pub enum Call {
         /// The node of that member.
         node: String,
     },
+    /// Inspects this control plane after kubeadm has set it up: [`CallResult::Inspected`].
+    Inspect {
+        /// How.
+        options: InspectOptions,
+    },
+    /// Connects to the URLs of another control plane: [`CallResult::Reached`].
+    Reach {
+        /// The URLs.
+        urls: BTreeSet<AdvertisedUrl>,
+        /// This node's credentials for etcd.
+        etcd: EtcdAccess,
+        /// For how long to try.
+        retry_for: Duration,
+    },
     /// Cancels a running call.
     Cancel {
         /// The call's id.
@@ -288,6 +304,16 @@ pub enum CallResult {
     Kept {
         /// The data.
         kept: Kept,
+    },
+    /// The inspection of this node. Last of its call.
+    Inspected {
+        /// What it found.
+        inspection: Box<Inspection>,
+    },
+    /// What this node sees of another one. Last of its call.
+    Reached {
+        /// The result.
+        neighbour: Neighbour,
     },
     /// The call has succeeded. Last of its call.
     Done,

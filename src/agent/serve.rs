@@ -14,7 +14,7 @@ use super::cgroup::Groups;
 use super::proc::Proc;
 use super::protocol::{Answers, Call, CallResult, Reply, Request};
 use super::proxy::{self, Script};
-use super::{cri, daemon, kube, load, meter, run, watch};
+use super::{cri, daemon, inspect, kube, load, meter, run, watch};
 use crate::sys::clock::Stamp;
 use crate::sys::wait::timeout;
 
@@ -149,6 +149,13 @@ async fn answer(call: Call, answers: &Answers, stop: &CancellationToken, script:
         Call::Load { load } => load::run(&load, answers).await,
         Call::Preload { etcd, prefix, bytes } => load::preload(&etcd, &prefix, bytes).await?,
         Call::Kept { etcd, prefix, node } => return Ok(CallResult::Kept { kept: load::kept(&etcd, &prefix, &node).await? }),
+        Call::Inspect { options } => {
+            let inspection = Box::pin(inspect::inspect(&options)).await.map_err(|e| e.to_string())?;
+            return Ok(CallResult::Inspected { inspection: Box::new(inspection) });
+        }
+        Call::Reach { urls, etcd, retry_for } => {
+            return Ok(CallResult::Reached { neighbour: inspect::reach(&urls, &etcd, retry_for).await.map_err(|e| e.to_string())? });
+        }
         Call::Run { .. } | Call::Proxy | Call::Change { .. } | Call::Cancel { .. } => {}
     }
     Ok(CallResult::Done)

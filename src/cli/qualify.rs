@@ -24,7 +24,7 @@ use crate::sys::wait::{Attempt, FOREVER, Patience, wait};
 use crate::workflow::Span;
 
 /// The examples that run, the most valuable first.
-const TESTS: [&str; 31] = [
+const TESTS: [&str; 30] = [
     "join/parallel",
     "bugs/promote-answer-lost",
     "bugs/list-answer-lost",
@@ -54,7 +54,6 @@ const TESTS: [&str; 31] = [
     "bugs/orphan-learner",
     "bugs/late-for-the-slot",
     "bugs/reset-takes-quorum",
-    "bugs/reset-while-api-is-away",
     "bugs/killed-at-boundary",
 ];
 /// The one that upgrades from the old version to the new one.

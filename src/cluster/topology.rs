@@ -30,6 +30,8 @@ const LOAD_BALANCER_HOST: u8 = 2;
 pub struct Images {
     /// The node image's name.
     pub node: String,
+    /// Whether it is the user's own build, and not the image of a release.
+    pub is_own: bool,
     /// Its Kubernetes version, `v1.36.3`; `None`: read it from a node, since the image has no label.
     pub kubernetes: Option<String>,
     /// Its etcd version, `3.6.16`; `None`: kubeadm's default.

@@ -169,7 +169,7 @@ pub struct Volume {
 }
 
 /// An existing image.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Image {
     /// `sha256:…`.
     pub id: String,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Before, Kept, Member, Outcome};
+use super::{Before, Kept, Member, Outcome, StepFailure};
 use crate::sys::clock::Stamp;
 
 /// A fact that a task is judged by.
@@ -24,8 +24,14 @@ pub enum Evidence {
         outcome: Outcome,
         /// How many nodes failed to join, if that is the only reason why the step failed.
         failed_joins: Option<usize>,
+        /// The errors that the step's error consists of; empty in events of earlier versions.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        failures: Vec<StepFailure>,
         /// Version of Kubernetes in the nodes, for `when` and `knownBad`; `None` without Kubernetes.
         kubernetes: Option<String>,
+        /// Version of etcd in the nodes; `None` if it is not known, and in events of earlier versions.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        etcd: Option<String>,
         /// What happens from this time on belongs to the task.
         began: Stamp,
         /// When the step ended.

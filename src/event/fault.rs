@@ -22,6 +22,9 @@ pub enum FaultMoment {
         /// Whether this lasts until the fault is healed. Otherwise they recover by themselves.
         #[serde(default)]
         lasts: bool,
+        /// Whether it stops processes or disturbs the network. Other faults change files, or only kubeadm's calls.
+        #[serde(default)]
+        interrupts: bool,
     },
     /// There is proof that it took effect.
     #[serde(rename = "bit")]

@@ -7,6 +7,7 @@ mod bus;
 mod call;
 mod evidence;
 mod fault;
+pub mod inspection;
 mod node;
 mod notice;
 pub mod numbers;
@@ -23,6 +24,7 @@ pub use bus::{Bus, Watcher};
 pub use call::{CallEnd, ClientCall, Kept, Op};
 pub use evidence::{Evidence, Readiness};
 pub use fault::{EtcdCall, FaultMoment};
+pub use inspection::{Collected, Inspection, NotCollected};
 pub use node::{NodeChange, Role};
 pub use notice::{EtcdWord, Notice};
 pub use observation::{EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage, address_of, describe_members};
@@ -31,7 +33,7 @@ pub use state::{
     Activity, Calls, Case, CaseEnd, Client, ClusterState, Down, Fault, Faults, Held, History, KeptCall, KubeadmRun, LeaderTerm, Life,
     Measure, NodeState, Noise, Passage, Probe, Register, RegisterCall, Seen, Shown, Sight, Since, State, Step, Stretch, Task, TaskState,
 };
-pub use verdict::{Judgement, Outcome, Verdict};
+pub use verdict::{Judgement, Outcome, StepFailure, Verdict};
 pub use what::{CasePlan, Entry, Event, Moment, TaskPlan, Work};
 
 /// Version of the event stream's format, in its first event. Increased when readers have to change.

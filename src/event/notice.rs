@@ -31,6 +31,9 @@ pub enum Notice {
     InitialCluster {
         /// Its `--initial-cluster`, each entry as `NAME=URL`.
         entries: Vec<String>,
+        /// Its `--name`; `None` in events of earlier versions.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        name: Option<String>,
     },
     /// The hash of a member's data up to a revision (etcd's `HashKV`).
     DataHash {
@@ -42,6 +45,11 @@ pub enum Notice {
         compacted: u64,
         /// The hash.
         hash: u32,
+    },
+    /// A voter that answers did not give the hash of its data.
+    NoDataHash {
+        /// Why.
+        why: String,
     },
     /// A line of etcd's log, with etcd's own time.
     EtcdLog {

@@ -51,6 +51,15 @@ impl Outcome {
     }
 }
 
+/// One of the reasons why a step failed. A step that works on several nodes has one for each node on which it failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StepFailure {
+    /// The node, if kubeadm failed on one.
+    pub node: Option<String>,
+    /// The error.
+    pub reason: String,
+}
+
 /// The verdict on an expectation or an invariant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -95,6 +104,12 @@ pub struct Judgement {
 }
 
 impl Judgement {
+    /// The verdict on an invariant in a record of an earlier version: what such a record lacks is not applicable.
+    #[must_use]
+    pub fn of_old_record(self) -> Self {
+        if self.verdict == Verdict::Inconclusive { Self { verdict: Verdict::NotApplicable, ..self } } else { self }
+    }
+
     /// The key of the expectation: the name without the node or member that may follow.
     pub fn key(&self) -> &str {
         self.name.split(' ').next().unwrap_or_default()

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    ClientCall, EtcdCall, EtcdMetrics, EtcdSample, Evidence, FaultMoment, Judgement, MemberId, NodeChange, Notice, Outcome, Role, SpanKind,
-    Usage,
+    ClientCall, Collected, EtcdCall, EtcdMetrics, EtcdSample, Evidence, FaultMoment, Inspection, Judgement, MemberId, NodeChange, Notice,
+    Outcome, Role, SpanKind, Usage,
 };
 use crate::sys::clock::Stamp;
 
@@ -286,6 +286,17 @@ pub enum Event {
         /// When it was seen.
         seen: Stamp,
     },
+    /// A control plane was inspected after kubeadm had set it up.
+    Inspected {
+        /// The node.
+        node: String,
+        /// What kubeadm had done: `init` or `join`.
+        after: Work,
+        /// When the inspection began.
+        began: Stamp,
+        /// What it found.
+        inspection: Collected<Box<Inspection>>,
+    },
     /// A fact was collected to judge a task.
     Evidence {
         /// The task, counted from 1.
@@ -352,6 +363,13 @@ pub struct CasePlan {
     pub patience: u32,
     /// Programs that the user provided instead of those in the image: `kubeadm`, `kubelet`, `etcd`.
     pub replaced: Vec<String>,
+    /// Whether the user named an image that is not a release, so that its versions do not say which bugs it has.
+    #[serde(default)]
+    pub own_image: bool,
+    /// Whether an inconclusive invariant lacks evidence that joinder tried to collect. In events of earlier versions, it may as well have
+    /// had nothing to judge.
+    #[serde(default)]
+    pub requires_evidence: bool,
     /// The workflow of this case, with imports, variables and matrix resolved. It can be read like a file and gives the same plan.
     pub workflow: Value,
 }

@@ -1,7 +1,7 @@
 //! `joins`: how the joins of a step end: by kubeadm's own errors, or as the oracle predicts ([`super::oracle`]).
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use async_trait::async_trait;
@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde::de::{self, Deserializer, MapAccess, Visitor};
 
 use super::joined::{ends, failed, left};
-use super::{Ask, Check, Expectation, SETTLE, Seen, StepKind, oracle};
+use super::{Ask, Check, Expectation, FailedPart, Failure, SETTLE, Seen, StepKind, oracle};
 use crate::event::{Evidence, Judgement, KubeadmRun, Verdict};
 use crate::step::World;
 use crate::workflow::{Pick, Residue};
@@ -66,39 +66,71 @@ impl Joins {
         }
     }
 
-    fn verdict(&self, seen: &Seen<'_>) -> Judgement {
-        let these = match self {
-            Self::Oracle => return oracle::verdict(seen),
-            Self::Ok => &[][..],
-            Self::These(these) => these,
-        };
-        let fail: BTreeMap<String, &JoinEnd> = these.iter().map(|(pick, end)| (seen.node(pick), end)).collect();
-        let (ends, residues) = (ends(seen.state, seen.window), seen.residues());
-        let (mut verdicts, mut saw) = (Vec::new(), Vec::new());
-        for node in fail.keys().filter(|node| !ends.contains_key(node.as_str())) {
-            verdicts.push(Verdict::Inconclusive);
-            saw.push(format!("{node}: no end of a kubeadm join was recorded"));
+    /// The nodes whose joins have failed with the expected error. Those failures do not count against the step.
+    pub(super) fn failed_as_expected(&self, seen: &Seen<'_>) -> BTreeSet<String> {
+        if *self == Self::Oracle {
+            let as_predicted = oracle::verdict(seen).verdict == Verdict::Pass;
+            return failed(seen).filter(|_| as_predicted).cloned().collect();
         }
-        for (node, ends) in &ends {
-            let wanted = fail.get(*node);
-            let (verdict, said) = one(wanted.map(|end| end.fails.as_str()), ends);
-            verdicts.push(verdict);
-            saw.push(format!("{node}: {said}"));
-            if let Some(wanted) = wanted.and_then(|end| end.residue) {
-                let joined = ends.iter().all(|end| end.passed());
-                let (verdict, said) =
-                    if joined { (Verdict::Fail, "none, because it joined".to_owned()) } else { left(wanted, residues.get(*node)) };
-                verdicts.push(verdict);
-                saw.push(format!("residue of {node}: {said}"));
-            }
-        }
-        if saw.is_empty() {
-            saw.push("no end of a kubeadm join was recorded".into());
-        }
-        let verdict = verdicts.into_iter().max().unwrap_or(Verdict::Inconclusive);
-        let evidence = ends.values().flatten().map(|end| end.seq).collect();
-        Judgement { name: "joins".into(), verdict, wanted: self.describe(), saw: saw.join("; "), evidence }
+
+        let ends = ends(seen.state, seen.window);
+        let mut expected = self.expected_ends(seen);
+        expected.retain(|node, end| ends.get(node.as_str()).is_some_and(|runs| one(Some(&end.fails), runs).0 == Verdict::Pass));
+        expected.into_keys().collect()
     }
+
+    /// How joins are to fail, by the name of the node.
+    fn expected_ends(&self, seen: &Seen<'_>) -> BTreeMap<String, &JoinEnd> {
+        let Self::These(these) = self else { return BTreeMap::new() };
+        these.iter().map(|(pick, end)| (seen.node(pick), end)).collect()
+    }
+
+    /// The verdict on each node that was to fail, or whose join has ended.
+    fn judge_nodes(&self, seen: &Seen<'_>) -> Vec<NodeVerdict> {
+        let expected = self.expected_ends(seen);
+        let ends = ends(seen.state, seen.window);
+        let residues = seen.residues();
+
+        let mut all = Vec::new();
+        for node in expected.keys().filter(|node| !ends.contains_key(node.as_str())) {
+            let saw = format!("{node}: no end of a kubeadm join was recorded");
+            all.push(NodeVerdict { node: node.clone(), verdict: Verdict::Inconclusive, saw });
+        }
+        for (node, runs) in ends {
+            let end = expected.get(node);
+            let (mut verdict, result) = one(end.map(|end| end.fails.as_str()), &runs);
+            let mut saw = format!("{node}: {result}");
+            if let Some(expected) = end.and_then(|end| end.residue) {
+                let joined = runs.iter().all(|run| run.passed());
+                let (of_residue, residue) =
+                    if joined { (Verdict::Fail, "none, because it joined".to_owned()) } else { left(expected, residues.get(node)) };
+                verdict = verdict.max(of_residue);
+                saw = format!("{saw}; residue of {node}: {residue}");
+            }
+            all.push(NodeVerdict { node: node.to_owned(), verdict, saw });
+        }
+        all
+    }
+
+    fn verdict(&self, seen: &Seen<'_>) -> Judgement {
+        if *self == Self::Oracle {
+            return oracle::verdict(seen);
+        }
+
+        let nodes = self.judge_nodes(seen);
+        let verdict = nodes.iter().map(|node| node.verdict).max().unwrap_or(Verdict::Inconclusive);
+        let each: Vec<&str> = nodes.iter().map(|node| node.saw.as_str()).collect();
+        let saw = if each.is_empty() { "no end of a kubeadm join was recorded".to_owned() } else { each.join("; ") };
+        let evidence = ends(seen.state, seen.window).values().flatten().map(|end| end.seq).collect();
+        Judgement { name: "joins".into(), verdict, wanted: self.describe(), saw, evidence }
+    }
+}
+
+/// Whether one node's join ended as expected.
+struct NodeVerdict {
+    node: String,
+    verdict: Verdict,
+    saw: String,
 }
 
 #[async_trait(?Send)]
@@ -160,6 +192,14 @@ impl Expectation for Joins {
 
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
         vec![self.verdict(seen)]
+    }
+
+    fn failures(&self, part: FailedPart, seen: &Seen<'_>, judgements: &[Judgement]) -> Vec<Failure> {
+        if *self == Self::Oracle {
+            return Failure::of_verdicts(part, judgements);
+        }
+        let failed = self.judge_nodes(seen).into_iter().filter(|node| node.verdict == Verdict::Fail);
+        failed.map(|NodeVerdict { node, saw, .. }| Failure { part, node: Some(node), text: format!("joins: {saw}") }).collect()
     }
 }
 

@@ -58,9 +58,11 @@ impl Expectation for Leader {
         let (record, window) = (seen.state, seen.window);
         let (from, to) = window.over(self.over);
         let vote = |id: &MemberId| record.lives.get(id).and_then(Life::vote).map(|sight| sight.at);
+        // right after `init`, the first sample may come when the step has begun
+        let start = record.lives.keys().filter_map(vote).min().map_or(window.from, |first| first.max(window.from));
         let counts = |id: &MemberId, at: Stamp| match (vote(id), self.over) {
             (None, _) => false,
-            (Some(vote), Over::Step) => vote <= window.from,
+            (Some(vote), Over::Step) => vote <= start,
             (Some(vote), Over::Run) => at >= vote,
         };
         // a voter's last report before the step is still valid at its start
@@ -151,6 +153,11 @@ mod tests {
         let earlier = record(&[(1, 1, 2, 1), (3, 1, 3, 1), (14, 1, 3, 1)], 30);
         assert_eq!(judged(&earlier, 0, Over::Step).0, Verdict::Pass, "it was before the step");
         assert_eq!(judged(&earlier, 0, Over::Run).0, Verdict::Fail, "but in the run");
+    }
+
+    #[test]
+    fn the_first_voter_counts_although_its_first_sample_is_later_than_the_start_of_the_step() {
+        assert_eq!(judged(&record(&[(11, 1, 2, 1), (14, 1, 2, 1)], 30), 0, Over::Step).0, Verdict::Pass);
     }
 
     #[test]

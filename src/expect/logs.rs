@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use self::search::{Search, SearchResult};
-use super::{Ask, Check, Expectation, Seen};
+use super::{Ask, Check, Expectation, FailedPart, Failure, Seen};
 use crate::event::{Evidence, Judgement, Verdict};
 use crate::workflow::When;
 
@@ -112,6 +112,15 @@ impl Expectation for Logs {
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
         self.each().map(|(component, texts)| verdict(component, texts, seen.evidence)).collect()
     }
+
+    fn failures(&self, part: FailedPart, seen: &Seen<'_>, _: &[Judgement]) -> Vec<Failure> {
+        let mut failures = Vec::new();
+        for (component, texts) in self.each() {
+            let failed = judge_texts(component, texts, seen.evidence).into_iter().filter(|(verdict, _)| *verdict == Verdict::Fail);
+            failures.extend(failed.map(|(_, saw)| Failure { part, node: None, text: format!("logs {component}: {saw}") }));
+        }
+        failures
+    }
 }
 
 /// Where a text is in the logs of one component.
@@ -159,19 +168,24 @@ impl Matches {
 }
 
 fn verdict(component: &str, texts: &Texts, evidence: &[Evidence]) -> Judgement {
+    let (verdicts, saw): (Vec<Verdict>, Vec<String>) = judge_texts(component, texts, evidence).into_iter().unzip();
+    let verdict = verdicts.into_iter().max().unwrap_or(Verdict::Inconclusive);
+    Judgement { name: format!("logs {component}"), verdict, wanted: words(texts), saw: saw.join(", "), evidence: Vec::new() }
+}
+
+/// The verdict on each text, with where it was found.
+fn judge_texts(component: &str, texts: &Texts, evidence: &[Evidence]) -> Vec<(Verdict, String)> {
     let all: Vec<&String> = texts.some.iter().chain(&texts.none).collect();
-    let (mut verdicts, mut saw) = (Vec::new(), Vec::new());
+    let mut verdicts = Vec::new();
     for (index, text) in all.iter().enumerate() {
         // In a record, different secrets are the same mask. Their searches are in the order of the texts.
         let later_alike = all[index + 1..].iter().filter(|later| *later == text).count();
         let matches = Matches::from_evidence(evidence, component, text, later_alike);
 
-        verdicts.push(if index < texts.some.len() { matches.judge_some() } else { matches.judge_none() });
-        saw.push(matches.describe(component, text));
+        let verdict = if index < texts.some.len() { matches.judge_some() } else { matches.judge_none() };
+        verdicts.push((verdict, matches.describe(component, text)));
     }
-
-    let verdict = verdicts.into_iter().max().unwrap_or(Verdict::Inconclusive);
-    Judgement { name: format!("logs {component}"), verdict, wanted: words(texts), saw: saw.join(", "), evidence: Vec::new() }
+    verdicts
 }
 
 fn words(texts: &Texts) -> String {

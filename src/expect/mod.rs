@@ -5,6 +5,7 @@
 mod ask;
 mod calls;
 mod check;
+mod failure;
 mod invariant;
 mod join_output;
 mod joined;
@@ -34,11 +35,12 @@ mod write_gap;
 
 pub(crate) use ask::Ask;
 pub(crate) use check::{Check, StepKind};
-pub use invariant::{About, Invariance, Invariant, Invariants};
+pub use failure::{Assessment, FailedPart, Failure};
+pub use invariant::{About, CaseSetup, Invariance, Invariant, InvariantVerdict, Invariants};
 pub use joined::{Residues, advice};
 pub use joins::Joins;
 pub(crate) use known::KNOWN_BAD;
-pub use known::{KnownBad, judge_failure, judge_pass};
+pub use known::{Affected, Build, Builds, FailedTask, KnownBad};
 pub use members::Members;
 pub use nodes::NodesReady;
 pub use seen::{Over, Seen, Window};

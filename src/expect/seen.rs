@@ -1,5 +1,7 @@
 //! The input of expectations.
 
+use std::collections::BTreeSet;
+
 use schemars::JsonSchema;
 use serde::Deserialize;
 
@@ -84,6 +86,12 @@ impl<'a> Seen<'a> {
         };
         let to = self.last(end).unwrap_or(self.window.to);
         Self { window: Window { to, ..self.window }, ..self }
+    }
+
+    /// The nodes on which joinder has started kubeadm during the task.
+    pub(super) fn kubeadm_nodes(&self) -> BTreeSet<String> {
+        let nodes = self.state.nodes.iter().filter(|(_, node)| node.kubeadm.iter().any(|run| self.window.holds(run.began)));
+        nodes.map(|(name, _)| name.clone()).collect()
     }
 
     /// The last evidence of a kind.

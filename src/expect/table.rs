@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::{Ask, Check, Seen, StepKind};
+use super::{Ask, Check, FailedPart, Failure, Seen, StepKind};
 use crate::event::{Evidence, Judgement};
 use crate::step::World;
 use crate::workflow::When;
@@ -31,6 +31,12 @@ pub(crate) trait Expectation {
 
     /// The verdicts. They only depend on events, so that a recorded run gives the same ones.
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement>;
+
+    /// What the failed verdicts consist of. An expectation that puts unrelated things into one verdict separates them here, so that a
+    /// known bug in one does not excuse the others.
+    fn failures(&self, part: FailedPart, _: &Seen<'_>, judgements: &[Judgement]) -> Vec<Failure> {
+        Failure::of_verdicts(part, judgements)
+    }
 }
 
 /// Creates [`Expectations`](super::Expectations) from the table: the key in a workflow, the file, and the type in it.
@@ -65,9 +71,20 @@ macro_rules! expectations {
             }
 
             /// The verdicts of all expectations that apply to the running versions.
-            pub fn judge(&self, seen: &Seen<'_>) -> Vec<$crate::event::Judgement> {
-                let all = self.each().filter(|(_, one)| seen.unmet(one.when()).is_none());
-                all.flat_map(|(key, one)| one.judge(&seen.by(key))).collect()
+            pub fn assess(&self, seen: &Seen<'_>) -> Assessment {
+                let mut assessment = Assessment {
+                    failed_as_expected: self.joins.as_ref().map(|joins| joins.failed_as_expected(seen)).unwrap_or_default(),
+                    residues: seen.residues(),
+                    kubeadm_nodes: seen.kubeadm_nodes(),
+                    ..Assessment::default()
+                };
+                for (key, one) in self.each().filter(|(_, one)| seen.unmet(one.when()).is_none()) {
+                    let seen = seen.by(key);
+                    let judgements = one.judge(&seen);
+                    assessment.failures.extend(one.failures(FailedPart::Expectation(key), &seen, &judgements));
+                    assessment.judgements.extend(judgements);
+                }
+                assessment
             }
         }
     };

@@ -521,6 +521,7 @@ mod tests {
             began: at(9_900),
             down: down.iter().map(|node| (*node).to_owned()).collect(),
             lasts: true,
+            interrupts: true,
         };
         let mut cut = record(&calls(3_000), 100);
         publish(&mut cut, 10_000, done(&["cp-2"]));

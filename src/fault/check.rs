@@ -61,6 +61,11 @@ impl Target {
         Self { key: "nodes", nodes: nodes.clone(), part: Part::Component(component), lasts: false }
     }
 
+    /// Is it something else than a file?
+    pub(super) fn is_process_or_network(&self) -> bool {
+        !matches!(self.part, Part::File(_))
+    }
+
     /// The same, until the fault is healed.
     pub(super) fn lasting(self) -> Self {
         Self { lasts: true, ..self }

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::proxies::{Proxy, Triggered};
 use super::trigger::Watch;
-use super::{Down, Fault, FaultContext, Guard, Refused, Until};
+use super::{Down, Fault, FaultContext, Guard, Refused, Target, Until};
 use crate::event::{Bus, Entry, Event, FaultMoment, Judgement, Verdict};
 use crate::sys::clock::{Stamp, human};
 
@@ -63,7 +63,7 @@ impl Live {
     /// For faults that disturb calls: the proxies do it, and their reports are the proof.
     async fn disturb_calls(&mut self, first: Triggered) {
         let by = format!("a call of kubeadm on {}", first.node);
-        self.report(&first.node, FaultMoment::Done { by, began: Stamp::now(), down: Vec::new(), lasts: false });
+        self.report(&first.node, FaultMoment::Done { by, began: Stamp::now(), down: Vec::new(), lasts: false, interrupts: false });
         self.injected(&first.node, &first.how);
         let mut proofs = vec![first.how];
         let (until, step_end, run_end) = (self.fault.until, self.step_end.clone(), self.run_end.clone());
@@ -107,7 +107,8 @@ impl Live {
             }
         };
         let Down { nodes: down, lasts } = guard.down();
-        self.report(&first.node, FaultMoment::Done { by: first.how.clone(), began, down, lasts });
+        let interrupts = self.fault.action.kind().1.targets().iter().any(Target::is_process_or_network);
+        self.report(&first.node, FaultMoment::Done { by: first.how.clone(), began, down, lasts, interrupts });
         let mut proof = self.prove(guard.as_ref(), &first.node).await;
         over(self.fault.until, &self.step_end).await;
         if proof.is_none() {

@@ -139,6 +139,12 @@ impl KubeadmOverrides {
         Ok(())
     }
 
+    /// What the merged documents set in the `ClusterConfiguration` at this JSON pointer.
+    pub fn cluster_setting(&self, pointer: &str) -> Option<&Value> {
+        let documents = self.merges.iter().filter(|document| document["kind"] == "ClusterConfiguration");
+        documents.rev().find_map(|document| document.pointer(pointer)).filter(|value| !value.is_null())
+    }
+
     /// Applies all changes to the documents of one command.
     pub(super) fn change(&self, documents: &mut [Value]) {
         for document in documents {

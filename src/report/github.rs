@@ -11,7 +11,7 @@ use super::junit::proof;
 use super::markdown::{code_block, markdown};
 use super::names;
 use super::tone::{one_line, plain};
-use crate::event::{Case, CaseEnd, INVARIANTS, Seen, State, Verdict};
+use crate::event::{Case, CaseEnd, INVARIANTS, State, Verdict};
 use crate::sys::clock::human;
 
 /// GitHub limits a job summary to 1 MiB; runs with thousands of cases are cut before that.
@@ -78,8 +78,11 @@ fn problems(case: &Case) -> Vec<Problem> {
             all.push(Problem { level, title: format!("{name} / {}", seen.judgement.name), text: proof(seen) });
         }
     }
-    let broken = |seen: &Seen| Problem { level: "error", title: format!("{INVARIANTS} / {}", seen.judgement.name), text: proof(seen) };
-    all.extend(case.invariants(Verdict::Fail).map(broken));
+    for (verdict, level) in [(Verdict::Fail, "error"), (Verdict::Inconclusive, "warning")] {
+        for seen in case.invariants(verdict) {
+            all.push(Problem { level, title: format!("{INVARIANTS} / {}", seen.judgement.name), text: proof(seen) });
+        }
+    }
     all
 }
 

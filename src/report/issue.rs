@@ -173,7 +173,7 @@ fn describe_versions(run: &State, case: &Case) -> String {
 
     let engine = run.about.as_ref().map(|(.., engine)| engine.as_str()).unwrap_or_default();
     let custom = unless_empty(", with a custom ", &case.custom.join(" and "), "");
-    let etcd = unless_empty(", etcd ", &case.etcd, "");
+    let etcd = unless_empty(if case.kubernetes.is_empty() { "etcd " } else { ", etcd " }, &case.etcd, "");
     format!("{}{etcd}{custom}. Each node is a container in {engine}.", case.kubernetes)
 }
 

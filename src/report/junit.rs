@@ -9,7 +9,7 @@
 //!   wrong. Both make a job red.
 //! - A known failure that occurred exactly as described is `<skipped>` with the issue.
 //! - An ignored failure is a pass, as in kinder, and `<system-out>` says what was ignored.
-//! - Invariants follow the tasks, as in `invariants / I2 same-list`; one that could not be observed is skipped.
+//! - Invariants follow the tasks, as in `invariants / I2 same-list`; one that does not apply is skipped.
 //! - A task that is running when the file is written is an `<error>`: the file only stays in that state if joinder was killed or
 //!   crashed, and that must not look like a pass. A task that has not started is skipped.
 
@@ -130,15 +130,13 @@ fn ending(task: &Task, case: &Case) -> Ending {
     Some(("failure", text + &title + &tail))
 }
 
-/// A verdict on a task, or an invariant. An invariant that could not be observed is skipped, because it does not make a run
-/// inconclusive either.
+/// A verdict on a task, or an invariant.
 fn of_verdict(group: &str, seen: &Seen, task: Option<&Task>, case: &Case) -> Testcase {
     let j = &seen.judgement;
     let ending = match j.verdict {
         Verdict::Pass => None,
         Verdict::NotApplicable => Some(("skipped", format!("not applicable: {}", j.saw))),
         Verdict::Known => Some(known_failure(seen)),
-        Verdict::Inconclusive if task.is_none() => Some(("skipped", format!("not seen: {}", j.saw))),
         Verdict::Inconclusive => Some(("error", format!("inconclusive: {}", proof(seen)))),
         Verdict::Fail if task.is_some_and(Task::forgiven) => Some(ignored(&proof(seen))),
         Verdict::Fail => Some(("failure", proof(seen))),
@@ -263,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn invariants_are_testcases_and_one_that_was_not_seen_is_skipped() {
+    fn invariants_are_testcases_and_an_inconclusive_one_is_an_error() {
         insta::assert_snapshot!("junit_broken", text(&Script::broken()));
     }
 

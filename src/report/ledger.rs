@@ -174,8 +174,8 @@ fn reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     let steps = steps.filter_map(|task| Some(reason(task.plan.name.clone(), &task.trouble()?)));
     let judged = case.tasks.iter().filter(|task| verdict != Verdict::Fail || !task.forgiven());
     let judged = judged.flat_map(|task| task.verdicts.iter().map(|seen| (task.plan.name.as_str(), &seen.judgement)));
-    // an unobserved invariant does not make a round inconclusive
-    let broken = case.invariants(Verdict::Fail).filter(|_| verdict == Verdict::Fail).map(|seen| (INVARIANTS, &seen.judgement));
+    // a known violation is part of the known failure of its task
+    let broken = case.invariants(verdict).filter(|_| verdict != Verdict::Known).map(|seen| (INVARIANTS, &seen.judgement));
     let judged = judged.filter(|(_, judgement)| judgement.verdict == verdict).chain(broken);
     steps.chain(judged.map(|(task, judgement)| reason(format!("{task} / {}", judgement.name), &judgement.saw))).collect()
 }

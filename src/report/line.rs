@@ -47,6 +47,7 @@ pub(super) fn words(entry: &Entry, verbose: bool) -> Option<(Tone, String)> {
             };
             (Tone::Plain, text)
         }
+        Event::Inspected { node, began, .. } => detail(format!("  {node}: inspected in {}", human(entry.at.since(*began))))?,
         Event::NodeUp { node, address, .. } => detail(format!("  {node} is up at {address}"))?,
         Event::KubeadmStarted { node, argv } => detail(format!("  {node}: {}", argv.join(" ")))?,
         Event::KubeadmPhase { node, phase, .. } => detail(format!("  {node}: [{phase}]"))?,
@@ -79,7 +80,9 @@ pub(super) fn words(entry: &Entry, verbose: bool) -> Option<(Tone, String)> {
             (tone, format!("  fault {id}{at}: {words}"))
         }
         // long lists of invariants are printed by the summary
-        Event::Judged { index: 0, task, judgement } if task == INVARIANTS && judgement.verdict != Verdict::Fail && !verbose => return None,
+        Event::Judged { index: 0, task, judgement } if task == INVARIANTS && judgement.verdict < Verdict::Inconclusive && !verbose => {
+            return None;
+        }
         Event::Judged { judgement: j, .. } => {
             let (tone, word) = verdict(j.verdict);
             let line = format!("  {word} {}: wanted {}; saw {}", j.name, j.wanted, j.saw);

@@ -97,7 +97,7 @@ impl Script {
             image: "joinder/node:v1.36.3-etcd3.6.16".into(),
             kubernetes: "v1.36.3".into(),
             etcd: "3.6.16".into(),
-            plan: CasePlan::default(),
+            plan: CasePlan { requires_evidence: true, ..CasePlan::default() },
         })
     }
 

@@ -32,6 +32,7 @@ pub(super) fn text(run: &State, artifacts: Option<&Result<PathBuf, String>>, col
         lines.extend(steps(case));
         lines.extend(case.invariants(Verdict::Fail).flat_map(|seen| judgement(verdict(Verdict::Fail), "", seen)));
         lines.extend(verdicts(case, Verdict::Inconclusive..=Verdict::Fail));
+        lines.extend(case.invariants(Verdict::Inconclusive).flat_map(|seen| judgement(verdict(Verdict::Inconclusive), "", seen)));
         if let (Some(command), CaseEnd::Failed | CaseEnd::Inconclusive) = (case.repeat(), case.end()) {
             lines.push((Tone::Plain, format!("again        {command}")));
         }
@@ -118,15 +119,15 @@ fn judgement((tone, word): (Tone, &str), task: &str, seen: &Seen) -> Vec<(Tone, 
     lines
 }
 
-/// Up to this many invariants that were not observed or not applicable are listed with their reasons.
+/// Up to this many invariants that are not applicable are listed with their reasons.
 const MOST_REASONS: usize = 4;
 
-/// All other invariants in a few lines: held, known, not observed, and not applicable.
+/// All other invariants in a few lines: held, known, and not applicable.
 fn invariants(case: &Case) -> Vec<(Tone, String)> {
     let line = |(what, verdict): (&str, Verdict)| {
         // If there are many, there was no cluster to observe, and the names are enough. The page contains all reasons.
         let few = case.invariants(verdict).count() <= MOST_REASONS;
-        let has_reasons = few && matches!(verdict, Verdict::Inconclusive | Verdict::NotApplicable);
+        let has_reasons = few && verdict == Verdict::NotApplicable;
         let name = |seen: &Seen| {
             let j = &seen.judgement;
             if has_reasons { format!("{} ({})", j.name, j.saw) } else { j.name.clone() }
@@ -134,7 +135,7 @@ fn invariants(case: &Case) -> Vec<(Tone, String)> {
         let names: Vec<String> = case.invariants(verdict).map(name).collect();
         (!names.is_empty()).then(|| (Tone::Faint, format!("{what:<12} {}", names.join(", "))))
     };
-    let all = [("held", Verdict::Pass), ("known", Verdict::Known), ("not seen", Verdict::Inconclusive), ("n/a", Verdict::NotApplicable)];
+    let all = [("held", Verdict::Pass), ("known", Verdict::Known), ("n/a", Verdict::NotApplicable)];
     all.into_iter().filter_map(line).collect()
 }
 

@@ -1,5 +1,6 @@
 //! Runs a step with its faults: they are armed before it and healed after it, even if it fails, is stopped or times out.
 
+use super::facts::StepEnd;
 use super::{Step, Task};
 use crate::event::{Event, FaultMoment, Judgement, Outcome};
 use crate::fault::{Armed, Cause, Fault, Faults};
@@ -52,18 +53,14 @@ pub(super) async fn stand(task: &Task, fault: &Fault, world: &World, stop: &Stop
     Ok(())
 }
 
-/// Adds the verdict of the fault that the task heals.
-pub(super) async fn healed(task: &Task, world: &World, (mut outcome, mut all): (Outcome, Vec<Judgement>)) -> (Outcome, Vec<Judgement>) {
-    if let Step::Heal(id) = &task.step {
-        match world.faults.heal(id).await {
-            Some(judged) => all.extend(judged),
-            None if outcome == Outcome::Passed => {
-                outcome = Outcome::Skipped { reason: format!("there is no fault {id:?} to heal: its task was skipped, or failed") };
-            }
-            None => {}
-        }
+/// Heals the fault that a task with `heal` names, and returns its verdict. If there is no such fault, the step counts as skipped.
+pub(super) async fn heal_named(task: &Task, world: &World, step: &mut StepEnd) -> Vec<Judgement> {
+    let Step::Heal(id) = &task.step else { return Vec::new() };
+    let healed = world.faults.heal(id).await;
+    if healed.is_none() && step.outcome.passed() {
+        step.outcome = Outcome::Skipped { reason: format!("there is no fault {id:?} to heal: its task was skipped, or failed") };
     }
-    (outcome, all)
+    healed.unwrap_or_default()
 }
 
 /// Runs the step while its faults are active, and returns the verdict on each.
@@ -71,22 +68,22 @@ pub(super) async fn under(
     armed: Option<Armed>,
     faults: &Faults,
     stop: &Stop,
-    work: impl AsyncFnOnce(&Stop) -> Outcome,
-) -> (Outcome, Vec<Judgement>) {
+    work: impl AsyncFnOnce(&Stop) -> StepEnd,
+) -> (StepEnd, Vec<Judgement>) {
     let Some(armed) = armed else { return (work(stop).await, Vec::new()) };
     let part = stop.part();
-    let outcome = {
+    let step = {
         let work = work(&part);
         tokio::pin!(work);
         tokio::select! {
             biased;
-            outcome = &mut work => outcome,
+            step = &mut work => step,
             why = armed.broken() => {
                 part.soft.cancel();
                 work.await;
-                Outcome::Failed { reason: why }
+                Outcome::Failed { reason: why }.into()
             }
         }
     };
-    (outcome, armed.heal(faults).await)
+    (step, armed.heal(faults).await)
 }

@@ -4,8 +4,10 @@ use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 
-use crate::event::{Bus, Entry, Event, INVARIANTS, Judgement, State, Verdict};
-use crate::expect::{Invariance, Invariant, Invariants};
+use super::Plan;
+use super::facts::CaseFacts;
+use crate::event::{Bus, Entry, Event, INVARIANTS, State};
+use crate::expect::{Invariance, InvariantVerdict};
 use crate::sys::lock;
 use crate::sys::stop::Stop;
 
@@ -18,42 +20,37 @@ pub(super) struct Watch {
 struct Judge {
     /// The invariants that still hold; `None` once the case has ended.
     all: Option<Invariance>,
-    /// Cancelled by a signal. A violation after that is reported, but may be caused by the signal and does not fail the case.
+    /// Cancelled by a signal. A violation after that is reported, but may be caused by the signal.
     signal: CancellationToken,
     /// Cancelled when a violation ends the case's ordinary tasks.
-    part: Option<CancellationToken>,
+    ordinary: Option<CancellationToken>,
     /// Does the workflow list known failures?
-    known: bool,
-    /// The first violated invariant.
-    broken: Option<String>,
+    has_known_failures: bool,
+    /// The first invariant that was reported as violated before any signal.
+    first_violation: Option<String>,
     /// The first violated invariant that ended ordinary tasks.
     ends_by: Option<String>,
     /// Violations that a known failure may explain; their verdicts are published when the case ends.
-    held: Vec<(Invariant, Judgement)>,
+    postponed: Vec<InvariantVerdict>,
 }
 
 impl Watch {
-    /// Judges from now on. `learners`: how many etcd accepts at a time. With `failFast`, a violation cancels `part`.
-    pub(super) fn begin(which: &Invariants, learners: usize, events: &Bus, stop: &Stop, part: &Stop, known: bool) -> Self {
+    /// Judges from now on. With `failFast`, a violation stops the `ordinary` tasks.
+    pub(super) fn begin(plan: &Plan, events: &Bus, stop: &Stop, ordinary: &Stop) -> Self {
         let judge = Arc::new(Mutex::new(Judge {
-            all: Some(Invariance::new(which, learners)),
+            all: Some(Invariance::new(&plan.invariants, plan.setup())),
             signal: stop.soft.clone(),
-            part: which.fail_fast.then(|| part.soft.clone()),
-            known,
-            broken: None,
+            ordinary: plan.invariants.fail_fast.then(|| ordinary.soft.clone()),
+            has_known_failures: !plan.known_bad.is_empty(),
+            first_violation: None,
             ends_by: None,
-            held: Vec::new(),
+            postponed: Vec::new(),
         }));
-        if which.on().next().is_some() {
+        if plan.invariants.on().next().is_some() {
             let judge = judge.clone();
             events.watch(Box::new(move |entry, state| lock(&judge).apply(entry, state)));
         }
         Self { events: events.clone(), judge }
-    }
-
-    /// Does a violation fail the case?
-    pub(super) fn is_broken(&self) -> bool {
-        lock(&self.judge).broken.is_some()
     }
 
     /// Why only forced tasks still run.
@@ -61,48 +58,44 @@ impl Watch {
         lock(&self.judge).ends_by.as_ref().map(|name| format!("{name} does not hold"))
     }
 
-    /// Publishes the verdicts that were open until now; returns the first violated invariant. `known`: the case failed in a known way.
-    pub(super) fn end(self, known: bool) -> Option<String> {
-        let (all, held) = {
-            let mut judge = lock(&self.judge);
-            (judge.all.take(), std::mem::take(&mut judge.held))
-        };
-        let verdict = if known { Verdict::Known } else { Verdict::Fail };
-        let held = held.into_iter().map(|(one, judgement)| (one, Judgement { verdict, ..judgement }));
-        let mut judgements: Vec<(Invariant, Judgement)> = held.collect();
-        judgements.extend(all.into_iter().flat_map(|all| self.events.state(|state| all.end(&state.cluster))));
-        for (one, judgement) in judgements {
-            let event = lock(&self.judge).judged(one, judgement);
-            self.events.publish(event);
+    /// Ends the judging, and adds its results to the facts of the case.
+    pub(super) fn end(self, facts: &mut CaseFacts) {
+        let mut judge = lock(&self.judge);
+        let unbroken = judge.all.take();
+        facts.first_violation = judge.first_violation.take();
+        facts.invariants = std::mem::take(&mut judge.postponed);
+        // the bus locks the judge while it is locked itself
+        drop(judge);
+
+        if let Some(unbroken) = unbroken {
+            facts.invariants.extend(self.events.state(|state| unbroken.end(&state.cluster)));
         }
-        lock(&self.judge).broken.take()
     }
 }
 
 impl Judge {
     fn apply(&mut self, entry: &Entry, state: &State) -> Option<Vec<Event>> {
-        let broken = self.all.as_mut()?.apply(entry, &state.cluster);
-        Some(broken.into_iter().filter_map(|(one, judgement)| self.broken(one, judgement)).collect())
+        let violations = self.all.as_mut()?.apply(entry, &state.cluster);
+        Some(violations.into_iter().filter_map(|violation| self.report(violation)).collect())
     }
 
-    fn broken(&mut self, one: Invariant, judgement: Judgement) -> Option<Event> {
-        if self.known && one.about().known_with_join {
-            self.held.push((one, judgement));
+    /// The event that reports a violation; `None` if that has to wait for the end of the case.
+    fn report(&mut self, violation: InvariantVerdict) -> Option<Event> {
+        let about = violation.invariant.about();
+        if self.has_known_failures && about.known_with_join {
+            self.postponed.push(violation);
             return None;
         }
-        if let Some(part) = self.part.as_ref().filter(|part| !part.is_cancelled() && one.about().ends_tasks) {
+
+        let judgement = violation.judgement;
+        if !self.signal.is_cancelled() {
+            self.first_violation.get_or_insert_with(|| judgement.name.clone());
+        }
+        if let Some(ordinary) = self.ordinary.as_ref().filter(|ordinary| !ordinary.is_cancelled() && about.ends_tasks) {
             // set before the cancellation, so that the next task can give the reason
             self.ends_by.get_or_insert_with(|| judgement.name.clone());
-            part.cancel();
+            ordinary.cancel();
         }
-        Some(self.judged(one, judgement))
-    }
-
-    fn judged(&mut self, one: Invariant, judgement: Judgement) -> Event {
-        // objects that cleanup leaves behind have their own exit code
-        if judgement.verdict == Verdict::Fail && one != Invariant::NothingLeft && !self.signal.is_cancelled() {
-            self.broken.get_or_insert_with(|| judgement.name.clone());
-        }
-        Event::Judged { index: 0, task: INVARIANTS.to_owned(), judgement }
+        Some(Event::Judged { index: 0, task: INVARIANTS.to_owned(), judgement })
     }
 }

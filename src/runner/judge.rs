@@ -1,8 +1,8 @@
 //! Judges a task by its expectations.
 
 use super::Task;
-use crate::event::{Event, Evidence, Judgement};
-use crate::expect::{Ask, Residues};
+use crate::event::{Event, Evidence};
+use crate::expect::{Ask, Assessment};
 use crate::step::World;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -19,8 +19,7 @@ pub(super) async fn prepare(task: &Task, world: &World) -> Vec<Evidence> {
     all
 }
 
-/// Waits for the cluster to reach the expected state, and judges it; also returns what failed joins have left.
-/// `None` if the stop ended a wait early.
+/// Waits for the cluster to reach the expected state, and judges it. `None` if the stop ended a wait early.
 pub(super) async fn judge(
     task: &Task,
     world: &World,
@@ -28,10 +27,10 @@ pub(super) async fn judge(
     (began, ended): (Stamp, Stamp),
     failed: bool,
     stop: &Stop,
-) -> Option<(Vec<Judgement>, Residues)> {
+) -> Option<Assessment> {
     let ask = Ask::new(world, task.index, (began, ended), failed, stop, prepared);
     if task.expect.is_empty() && ask.seen(|seen| seen.residues().is_empty()) {
-        return Some(Default::default());
+        return Some(ask.seen(|seen| task.expect.assess(seen)));
     }
     for (key, one) in task.expect.each() {
         match ask.seen(|seen| seen.unmet(one.when())) {
@@ -41,5 +40,5 @@ pub(super) async fn judge(
             None => one.gather(&ask).await,
         }
     }
-    ask.end(|seen| (task.expect.judge(seen), seen.residues())).await
+    ask.end(|seen| task.expect.assess(seen)).await
 }

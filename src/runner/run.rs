@@ -1,13 +1,16 @@
 //! One case: its tasks in order, then cleanup.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
+use super::decision::{CaseResult, Decision, decide};
+use super::facts::CaseFacts;
 use super::invariants::Watch;
-use super::{Plan, Step, Task, policy, task};
-use crate::event::{Event, Outcome, Verdict};
-use crate::expect::judge_pass;
+use super::task::{self, RunningCase};
+use super::{Plan, Step, Task};
+use crate::event::{Bus, Event, INVARIANTS, Outcome};
 use crate::step::{self, StepError, World};
 use crate::sys::clock::human;
 use crate::sys::stop::Stop;
@@ -15,78 +18,78 @@ use crate::sys::stop::Stop;
 /// Timeout for collecting the nodes' logs, so that an engine that hangs does not delay cleanup.
 const LOGS: Duration = Duration::from_mins(1);
 
-/// The result of a case.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct CaseResult {
-    /// The first task whose failure counts, or a known failure that did not happen.
-    pub failed: Option<String>,
-    /// Was something judged inconclusive?
-    pub inconclusive: bool,
-    /// Could something not be removed?
-    pub left: bool,
-    /// Did a signal stop it before anything had failed?
-    pub stopped: bool,
-}
-
 /// Runs all tasks, reports each exactly once, and removes what is left unless `retain`.
 pub async fn run(plan: &Plan, world: &mut World, stop: &Stop, retain: bool) -> CaseResult {
-    let mut result = CaseResult::default();
+    let case = RunningCase { known_bad: &plan.known_bad, facts: RefCell::default() };
     // a violated invariant stops ordinary tasks, but not cleanup
-    let part = stop.part();
-    let watch = Watch::begin(&plan.invariants, plan.topology.max_learners(), &world.events, stop, &part, !plan.known_bad.is_empty());
-    // why only forced tasks still run: a task failed, also in a known way, or an invariant was violated
-    let mut ended_by: Option<String> = None;
-    let mut is_known = false;
-    // are there nodes that no `delete` has removed yet?
-    let mut made = false;
+    let ordinary = stop.part();
+    let watch = Watch::begin(plan, &world.events, stop, &ordinary);
+    world.inspects_nodes = plan.invariants.need_inspections();
     for warning in &plan.topology.warnings {
         world.events.warn(warning.clone());
     }
+
+    // why only forced tasks still run: a task failed, also in a known way, or an invariant was violated
+    let mut ended_by: Option<String> = None;
+    // are there nodes that no `delete` has removed yet?
+    let mut has_nodes = false;
     for task in &plan.tasks {
         if matches!(task.step, Step::Delete(_)) {
-            end_faults(world, stop, &mut result).await;
+            end_faults(world, stop, &case).await;
         }
-        let ended = match skip_reason(task, world, &part, retain, ended_by.as_deref()) {
+        let ended = match skip_reason(task, world, &ordinary, retain, ended_by.as_deref()) {
             Some(reason) => task::skip(task, world, &reason),
-            None => task::run(task, world, &part, &plan.known_bad).await,
+            None => task::run(task, world, &ordinary, &case).await,
         };
-        is_known |= ended.known;
-        result.inconclusive |= ended.inconclusive;
-        made = match (&task.step, &ended.outcome) {
+        has_nodes = match (&task.step, &ended.outcome) {
             (Step::Delete(_), Outcome::Passed) => false,
-            (_, Outcome::Skipped { .. }) => made,
+            (_, Outcome::Skipped { .. }) => has_nodes,
             // tasks in a group need existing nodes, so they never create the first ones
-            (step, _) => made || step.changes_nodes(),
+            (step, _) => has_nodes || step.changes_nodes(),
         };
         let failed = (ended.counts || ended.known).then(|| format!("task {:?} failed", task.name));
         if let (Some(why), None) = (failed.or_else(|| watch.ends_by()), &ended_by) {
             ended_by = Some(why);
             keep_logs(world, stop).await;
         }
-        if ended.counts && result.failed.is_none() {
-            result.failed = Some(task.name.clone());
-        }
         // before the next task, because the signal may make a forced task fail
-        result.stopped |= stop.soft.is_cancelled() && result.failed.is_none() && !watch.is_broken();
+        note_signal(&mut case.facts.borrow_mut(), stop);
     }
-    end_faults(world, stop, &mut result).await;
+    end_faults(world, stop, &case).await;
+
+    let mut facts = case.facts.into_inner();
     // also if there is no `delete` task, or if it failed or was skipped
-    if !retain && made {
-        result.left = clean_up(world, stop).await.is_err();
+    if !retain && has_nodes {
+        facts.left = clean_up(world, stop).await.is_err();
     }
     if let Some(observer) = world.observer.take() {
         observer.stop().await;
     }
-    result.failed = result.failed.or(watch.end(is_known));
-    result.stopped |= stop.soft.is_cancelled() && result.failed.is_none();
-    if ended_by.is_none() && result.failed.is_none() && !result.stopped {
-        result.failed = unexpected_pass(plan, world);
+    watch.end(&mut facts);
+    note_signal(&mut facts, stop);
+
+    publish(decide(plan, &facts), &world.events)
+}
+
+/// Publishes the verdicts that could only be given at the end of the case, and returns its result.
+fn publish(decision: Decision<'_>, events: &Bus) -> CaseResult {
+    for verdict in decision.invariants {
+        events.publish(Event::Judged { index: 0, task: INVARIANTS.to_owned(), judgement: verdict.judgement });
     }
-    result
+    for (task, judgement) in decision.absent_bugs {
+        events.publish(Event::Judged { index: task.index, task: task.name.clone(), judgement });
+    }
+    decision.result
+}
+
+fn note_signal(facts: &mut CaseFacts, stop: &Stop) {
+    if stop.soft.is_cancelled() {
+        facts.tasks_before_signal.get_or_insert(facts.tasks.len());
+    }
 }
 
 /// Heals the remaining faults, and judges those that no task has healed.
-async fn end_faults(world: &World, stop: &Stop, result: &mut CaseResult) {
+async fn end_faults(world: &World, stop: &Stop, case: &RunningCase<'_>) {
     let (left, judged) = world.faults.end().await;
     for why in left {
         world.events.warn(format!("a fault of an earlier task may still be active: {why}"));
@@ -96,40 +99,19 @@ async fn end_faults(world: &World, stop: &Stop, result: &mut CaseResult) {
         return;
     }
     for (index, task, judgement) in judged {
-        match judgement.verdict {
-            Verdict::Fail => drop(result.failed.get_or_insert(task.clone())),
-            Verdict::Inconclusive => result.inconclusive = true,
-            _ => {}
-        }
+        case.facts.borrow_mut().standing_faults.push((index, judgement.clone()));
         world.events.publish(Event::Judged { index, task, judgement });
     }
 }
 
-/// Reports known failures that did not happen. Call it only if the case was not stopped.
-fn unexpected_pass(plan: &Plan, world: &World) -> Option<String> {
-    let mut failed = None;
-    for entry in policy::known(&plan.known_bad, world) {
-        let (judgement, task) = (judge_pass(entry), entry.fails.step.clone());
-        let planned = plan.all_tasks().find(|planned| planned.name == task);
-        // a task that these versions skip proves nothing
-        if planned.is_some_and(|planned| task::unmet(planned, world).is_some()) {
-            continue;
-        }
-        let index = planned.map_or(0, |planned| planned.index);
-        if judgement.verdict == Verdict::Fail {
-            failed.get_or_insert(task.clone());
-        }
-        world.events.publish(Event::Judged { index, task, judgement });
-    }
-    failed
-}
-
-/// Why a task does not run.
+/// Why a task does not run. A forced task runs also after a failure or a stop.
 fn skip_reason(task: &Task, world: &World, stop: &Stop, retain: bool, ended_by: Option<&str>) -> Option<String> {
-    let is_retained = retain && matches!(task.step, Step::Delete(_));
-    policy::skip_reason(task.force, ended_by, stop.soft.is_cancelled())
-        .or_else(|| is_retained.then(|| "--retain keeps the cluster".to_owned()))
-        .or_else(|| task::unmet(task, world))
+    match ended_by {
+        Some(why) if !task.force => Some(why.to_owned()),
+        _ if !task.force && stop.soft.is_cancelled() => Some("the run was stopped".to_owned()),
+        _ if retain && matches!(task.step, Step::Delete(_)) => Some("--retain keeps the cluster".to_owned()),
+        _ => task::unmet(task, world),
+    }
 }
 
 /// Saves the nodes' logs before cleanup removes the nodes.

@@ -1,15 +1,18 @@
 //! One task: its timeout, its step, its judgements and its events; and the tasks of a group.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use super::decision::{TaskFailure, decide_task};
+use super::facts::{CaseFacts, OwnPrograms, StepEnd, TaskFacts};
 use super::judge::{judge, prepare};
-use super::{Group, Step, Task, faults, policy};
-use crate::event::{Event, Evidence, Judgement, Outcome, Verdict};
-use crate::expect::{KnownBad, advice, judge_failure};
+use super::{Group, Step, Task, faults};
+use crate::event::{Event, Evidence, Judgement, Outcome};
+use crate::expect::{Assessment, KnownBad, advice};
 use crate::step::{self, StepError, TaskContext, World};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -19,33 +22,28 @@ use crate::sys::wait::extended;
 /// to end by itself.
 const LAST_WORDS: Duration = Duration::from_secs(15);
 
+/// What the tasks of a case share.
+pub(super) struct RunningCase<'a> {
+    pub(super) known_bad: &'a [KnownBad],
+    /// Each task adds its own.
+    pub(super) facts: RefCell<CaseFacts>,
+}
+
 /// The result of a task.
 #[derive(Debug)]
 pub(super) struct Ended {
-    /// The outcome before any policy is applied.
     pub(super) outcome: Outcome,
     /// Does it make the run fail?
     pub(super) counts: bool,
-    /// Did it fail in a way that is known?
+    /// Did it, or a task of its group, fail in a way that is known?
     pub(super) known: bool,
-    /// Was something judged inconclusive, in it or in a task of its group?
-    pub(super) inconclusive: bool,
-}
-
-/// What the tasks of a group have shown, in addition to the group's own outcome.
-#[derive(Clone, Copy, Debug, Default)]
-struct Seen {
-    /// Was something judged inconclusive?
-    inconclusive: bool,
-    /// Did one fail in a way that is known?
-    known: bool,
 }
 
 /// Runs a task and reports its result.
-pub(super) async fn run(task: &Task, world: &mut World, stop: &Stop, known: &[KnownBad]) -> Ended {
+pub(super) async fn run(task: &Task, world: &mut World, stop: &Stop, case: &RunningCase<'_>) -> Ended {
     let stop = own_stop(task, stop);
-    let clock = begin(task, world).await;
-    let (mut inner, mut failed_joins) = (Seen::default(), None);
+    let started = StartedTask::begin(task, world, &stop, case).await;
+
     // faults need nodes: `init` creates them if no earlier task did
     let armed = async {
         if matches!(task.step, Step::Init(_)) && !task.faults.is_empty() {
@@ -55,60 +53,67 @@ pub(super) async fn run(task: &Task, world: &mut World, stop: &Stop, known: &[Kn
     };
     let armed = match armed.await {
         Ok(armed) => armed,
-        Err(e) => return end(task, world, (not_armed(e, &stop), None, Vec::new()), clock, &stop, known).await,
+        Err(e) => return started.end(world, not_armed(e, &stop), Vec::new()).await,
     };
-    let whole = world.faults.clone();
+
+    let mut known_in_group = false;
+    let all_faults = world.faults.clone();
     let work = async |part: &Stop| {
-        limited(task, part, &mut failed_joins, async |part| match &task.step {
+        limited(task, part, async |part| match &task.step {
             Step::Group(group) => {
-                let (ended, seen) = run_group(group, world, part, known).await;
-                inner = seen;
-                ended
+                let ended = run_group(group, world, part, case).await;
+                known_in_group = ended.iter().any(|ended| ended.known);
+                group_result(group, &ended)
             }
             Step::Fault(fault) => faults::stand(task, fault, world, part).await,
             step => step.run_alone(world, &context(task, part)).await,
         })
         .await
     };
-    let came = faults::under(armed, &whole, &stop, work).await;
-    let (outcome, of_faults) = faults::healed(task, world, came).await;
-    let ended = end(task, world, (outcome, failed_joins, of_faults), clock, &stop, known).await;
-    Ended { inconclusive: ended.inconclusive | inner.inconclusive, known: ended.known | inner.known, ..ended }
+    let (mut step, mut of_faults) = faults::under(armed, &all_faults, &stop, work).await;
+    of_faults.extend(faults::heal_named(task, world, &mut step).await);
+
+    let ended = started.end(world, step, of_faults).await;
+    Ended { known: ended.known || known_in_group, ..ended }
 }
 
 /// The same for a task of a group, whose step cannot change `world`.
-async fn run_in_group(task: &Task, world: &World, stop: &Stop, known: &[KnownBad]) -> Ended {
+async fn run_in_group(task: &Task, world: &World, stop: &Stop, case: &RunningCase<'_>) -> Ended {
     let stop = own_stop(task, stop);
-    let clock = begin(task, world).await;
+    let started = StartedTask::begin(task, world, &stop, case).await;
     let armed = match faults::arm(task, world, &stop).await {
         Ok(armed) => armed,
-        Err(e) => return end(task, world, (not_armed(e, &stop), None, Vec::new()), clock, &stop, known).await,
+        Err(e) => return started.end(world, not_armed(e, &stop), Vec::new()).await,
     };
-    let mut failed_joins = None;
-    let work =
-        async |part: &Stop| limited(task, part, &mut failed_joins, async |part| task.step.run(world, &context(task, part)).await).await;
-    let (outcome, of_faults) = faults::under(armed, &world.faults, &stop, work).await;
-    end(task, world, (outcome, failed_joins, of_faults), clock, &stop, known).await
+
+    let work = async |part: &Stop| limited(task, part, async |part| task.step.run(world, &context(task, part)).await).await;
+    let (step, of_faults) = faults::under(armed, &world.faults, &stop, work).await;
+    started.end(world, step, of_faults).await
 }
 
 /// Runs the tasks of a group at the same time. All are awaited; the first failure that counts stops the others.
-async fn run_group(Group { tasks, keep_going }: &Group, world: &World, stop: &Stop, known: &[KnownBad]) -> (Result<(), StepError>, Seen) {
+async fn run_group(group: &Group, world: &World, stop: &Stop, case: &RunningCase<'_>) -> Vec<Ended> {
     let part = stop.part();
-    let ended = join_all(tasks.iter().map(async |inner| {
-        if let Some(reason) = unmet(inner, world) {
-            return skip(inner, world, &reason);
+    let all = group.tasks.iter().map(async |task| {
+        if let Some(reason) = unmet(task, world) {
+            return skip(task, world, &reason);
         }
-        let ended = run_in_group(inner, world, &part, known).await;
-        if ended.counts && !*keep_going {
+        let ended = run_in_group(task, world, &part, case).await;
+        if ended.counts && !group.keep_going {
             part.soft.cancel();
         }
         ended
-    }));
-    let ended = ended.await;
-    let seen = Seen { inconclusive: ended.iter().any(|ended| ended.inconclusive), known: ended.iter().any(|ended| ended.known) };
-    let failed: Vec<String> = tasks.iter().zip(&ended).filter(|(_, ended)| ended.counts).map(|(task, _)| task.name.clone()).collect();
-    let why = || format!("{} of {} tasks failed: {}", failed.len(), tasks.len(), failed.join(", "));
-    (if failed.is_empty() { Ok(()) } else { Err(StepError::Failed(why())) }, seen)
+    });
+    join_all(all).await
+}
+
+/// The step of a group fails if the failure of one of its tasks counts.
+fn group_result(group: &Group, ended: &[Ended]) -> Result<(), StepError> {
+    let failed: Vec<&str> = group.tasks.iter().zip(ended).filter(|(_, ended)| ended.counts).map(|(task, _)| task.name.as_str()).collect();
+    if failed.is_empty() {
+        return Ok(());
+    }
+    Err(StepError::Failed(format!("{} of {} tasks failed: {}", failed.len(), group.tasks.len(), failed.join(", "))))
 }
 
 /// Reports a task, and those of its group, as skipped.
@@ -118,7 +123,7 @@ pub(super) fn skip(task: &Task, world: &World, reason: &str) -> Ended {
     }
     let outcome = Outcome::Skipped { reason: reason.to_owned() };
     finished(task, world, &outcome, false, Duration::ZERO);
-    Ended { outcome, counts: false, known: false, inconclusive: false }
+    Ended { outcome, counts: false, known: false }
 }
 
 /// Why a task is skipped with these versions.
@@ -135,73 +140,86 @@ fn own_stop(task: &Task, stop: &Stop) -> Stop {
     if task.force { cleanup(stop) } else { stop.clone() }
 }
 
-/// When a task began, by two clocks, and the evidence collected before its step.
-type Begun = (Stamp, Instant, Vec<Evidence>);
-
-async fn begin(task: &Task, world: &World) -> Begun {
-    world.events.publish(Event::TaskStarted { index: task.index, name: task.name.clone() });
-    let prepared = prepare(task, world).await;
-    (Stamp::now(), Instant::now(), prepared)
+/// A task whose step is about to run.
+struct StartedTask<'a> {
+    task: &'a Task,
+    stop: &'a Stop,
+    case: &'a RunningCase<'a>,
+    began: Stamp,
+    /// The same moment by the clock that tests can pause.
+    clock: Instant,
+    /// The evidence that was collected before the step.
+    prepared: Vec<Evidence>,
 }
 
-/// Judges the task and reports its result.
-async fn end(
-    task: &Task,
-    world: &World,
-    (mut outcome, failed_joins, of_faults): (Outcome, Option<usize>, Vec<Judgement>),
-    (began, clock, prepared): Begun,
-    stop: &Stop,
-    known: &[KnownBad],
-) -> Ended {
-    let took = clock.elapsed();
-    // the expectation `joins` decides whether the right joins have failed
-    let may_fail = failed_joins.filter(|failed| task.expect.joins.as_ref().is_some_and(|joins| joins.allow(*failed)));
-    let mut judged = None;
-    if !stop.soft.is_cancelled() {
-        let (ended, kubernetes) = (Stamp::now(), world.kubernetes().map(str::to_owned));
-        let evidence = Evidence::Step { outcome: outcome.clone(), failed_joins, kubernetes, began, ended };
-        world.events.publish(Event::Evidence { index: task.index, evidence });
-        let failed = !outcome.passed() && may_fail.is_none();
-        judged = judge(task, world, prepared, (began, ended), failed, stop).await;
+impl<'a> StartedTask<'a> {
+    async fn begin(task: &'a Task, world: &World, stop: &'a Stop, case: &'a RunningCase<'a>) -> Self {
+        world.events.publish(Event::TaskStarted { index: task.index, name: task.name.clone() });
+        let prepared = prepare(task, world).await;
+        Self { task, stop, case, began: Stamp::now(), clock: Instant::now(), prepared }
     }
-    // a step that passed may still miss its expectations, and one that failed may be meant to fail
-    let needs_verdicts = if outcome.reason().is_some() {
-        may_fail.is_some() || policy::known(known, world).any(|entry| entry.fails.step == task.name)
-    } else {
-        !task.expect.is_empty() || !of_faults.is_empty()
-    };
-    if judged.is_none() && needs_verdicts {
-        outcome = Outcome::Stopped;
+
+    /// Judges the task and reports its result.
+    async fn end(self, world: &World, step: StepEnd, of_faults: Vec<Judgement>) -> Ended {
+        let task = self.task;
+        let step_took = self.clock.elapsed();
+        let assessment = self.assess(world, &step).await;
+        if let (Some(assessment), Step::Join(_) | Step::Scale(_)) = (&assessment, &task.step) {
+            advice(&assessment.residues).for_each(|text| world.events.note(text));
+        }
+
+        let builds = own_programs(world).builds(world.kubernetes(), world.images.etcd.as_deref());
+        let facts = TaskFacts { index: task.index, step, builds, assessment, faults: of_faults };
+        let decision = decide_task(task, &facts, self.case.known_bad);
+        for judgement in facts.judgements().chain(&decision.known_bugs) {
+            world.events.publish(Event::Judged { index: task.index, task: task.name.clone(), judgement: judgement.clone() });
+        }
+        self.case.facts.borrow_mut().tasks.push(facts);
+
+        // the time to meet the expectations counts only after a step that passed
+        let took = if decision.outcome.passed() { self.clock.elapsed() } else { step_took };
+        self.compare_data(world).await;
+        let counts = decision.failure == TaskFailure::Counts;
+        finished(task, world, &decision.outcome, counts, took);
+        Ended { outcome: decision.outcome, counts, known: matches!(decision.failure, TaskFailure::Known { .. }) }
     }
-    let (mut judgements, residues) = judged.map(|(own, residues)| ([own, of_faults].concat(), residues)).unwrap_or_default();
-    if matches!(task.step, Step::Join(_) | Step::Scale(_)) {
-        for text in advice(&residues) {
-            world.events.note(text);
+
+    /// Publishes the end of the step, and judges the expectations; `None` if the task is stopped.
+    async fn assess(&self, world: &World, step: &StepEnd) -> Option<Assessment> {
+        if self.stop.soft.is_cancelled() {
+            return None;
+        }
+
+        let ended = Stamp::now();
+        let evidence = Evidence::Step {
+            outcome: step.outcome.clone(),
+            failed_joins: step.failed_joins,
+            failures: step.failures.clone(),
+            kubernetes: world.kubernetes().map(str::to_owned),
+            etcd: world.images.etcd.clone(),
+            began: self.began,
+            ended,
+        };
+        world.events.publish(Event::Evidence { index: self.task.index, evidence });
+
+        let has_failed = !step.outcome.passed() && !self.task.may_fail(step.failed_joins);
+        judge(self.task, world, self.prepared.clone(), (self.began, ended), has_failed, self.stop).await
+    }
+
+    /// Each task may change the data. Not after `fault`: members that it has just cut off would delay the next task.
+    async fn compare_data(&self, world: &World) {
+        if matches!(self.task.step, Step::Delete(_) | Step::Fault(_)) || self.stop.soft.is_cancelled() {
+            return;
+        }
+        if let Some(observer) = &world.observer {
+            observer.compare_data().await;
         }
     }
-    // the time to meet the expectations counts only after a step that passed
-    let took = if outcome.passed() { clock.elapsed() } else { took };
-    let as_expected = may_fail == Some(residues.len()) && judgements.iter().any(|j| j.name == "joins" && j.verdict == Verdict::Pass);
-    let mut counts = policy::counts(if as_expected { &Outcome::Passed } else { &outcome }, &judgements, task.ignore_error);
-    let mut is_known = false;
-    if counts {
-        let failed = judgements.iter().filter(|j| j.verdict == Verdict::Fail).map(|j| format!("{}: {}", j.name, j.saw));
-        let why: Vec<String> = outcome.reason().into_iter().chain(failed).collect();
-        let seen = judge_failure(policy::known(known, world), &task.name, &why, &residues);
-        is_known = seen.iter().any(|judgement| judgement.verdict == Verdict::Known);
-        counts = !is_known;
-        judgements.extend(seen);
-    }
-    for judgement in &judgements {
-        world.events.publish(Event::Judged { index: task.index, task: task.name.clone(), judgement: judgement.clone() });
-    }
-    // each task may change the data; not after `fault`: members that it has just cut off would delay the next task
-    let changes = !matches!(task.step, Step::Delete(_) | Step::Fault(_));
-    if let Some(observer) = world.observer.as_ref().filter(|_| changes && !stop.soft.is_cancelled()) {
-        observer.compare_data().await;
-    }
-    finished(task, world, &outcome, counts, took);
-    Ended { outcome, counts, known: is_known, inconclusive: policy::inconclusive(&judgements, task.ignore_error) }
+}
+
+fn own_programs(world: &World) -> OwnPrograms {
+    let own_image = world.images.is_own;
+    OwnPrograms { kubeadm: own_image || world.overrides.kubeadm.is_some(), etcd: own_image || world.overrides.etcd.is_some() }
 }
 
 fn finished(task: &Task, world: &World, outcome: &Outcome, counts: bool, took: Duration) {
@@ -209,13 +227,7 @@ fn finished(task: &Task, world: &World, outcome: &Outcome, counts: bool, took: D
 }
 
 /// Runs the step with the task's timeout. When that has passed, the step is asked to stop, and gets time to end its processes in the nodes.
-/// `failed_joins` is set if the step failed only because joins failed.
-async fn limited(
-    task: &Task,
-    stop: &Stop,
-    failed_joins: &mut Option<usize>,
-    work: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
-) -> Outcome {
+async fn limited(task: &Task, stop: &Stop, work: impl AsyncFnOnce(&Stop) -> Result<(), StepError>) -> StepEnd {
     let part = stop.part();
     let late = CancellationToken::new();
     let deletes = matches!(task.step, Step::Delete(_));
@@ -237,32 +249,27 @@ async fn limited(
         () = stop.hard.cancelled(), if !deletes => None,
     };
     if late.is_cancelled() {
-        return Outcome::TimedOut { limit: extended(task.timeout.0) };
+        return Outcome::TimedOut { limit: extended(task.timeout.0) }.into();
     }
     match ended {
         // one of its tasks has failed before the stop
-        Some(failed @ Err(_)) if matches!(task.step, Step::Group(_)) => outcome(failed),
-        Some(ended) if !stop.soft.is_cancelled() || task.force => {
-            if let Err(StepError::Joins { failures, .. }) = &ended {
-                *failed_joins = Some(failures.len());
-            }
-            outcome(ended)
-        }
-        _ => Outcome::Stopped,
+        Some(failed @ Err(_)) if matches!(task.step, Step::Group(_)) => step_end(failed),
+        Some(ended) if !stop.soft.is_cancelled() || task.force => step_end(ended),
+        _ => Outcome::Stopped.into(),
     }
 }
 
-/// The outcome of a task whose faults could not be armed.
-fn not_armed(error: StepError, stop: &Stop) -> Outcome {
-    if stop.soft.is_cancelled() { Outcome::Stopped } else { outcome(Err(error)) }
+/// The end of a step whose faults could not be armed.
+fn not_armed(error: StepError, stop: &Stop) -> StepEnd {
+    if stop.soft.is_cancelled() { Outcome::Stopped.into() } else { step_end(Err(error)) }
 }
 
-fn outcome(ended: Result<(), StepError>) -> Outcome {
-    match ended {
-        Ok(()) => Outcome::Passed,
-        Err(e @ StepError::NotStarted { .. }) => Outcome::NotStarted { reason: e.to_string() },
-        Err(e) => Outcome::Failed { reason: e.to_string() },
-    }
+fn step_end(result: Result<(), StepError>) -> StepEnd {
+    let Err(error) = result else { return Outcome::Passed.into() };
+    let reason = error.to_string();
+    let outcome = if let StepError::NotStarted { .. } = error { Outcome::NotStarted { reason } } else { Outcome::Failed { reason } };
+    let failed_joins = if let StepError::Joins { failures, .. } = &error { Some(failures.len()) } else { None };
+    StepEnd { outcome, failures: error.failures(), failed_joins }
 }
 
 fn context<'a>(task: &Task, stop: &'a Stop) -> TaskContext<'a> {

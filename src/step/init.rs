@@ -90,6 +90,7 @@ impl RunStep for Init {
             }
         }
         world.events.worked(Work::Init, &first.name, began);
+        commands.inspect(&cluster, first, Work::Init, began).await;
         initialized(world, &cluster, stop).await
     }
 }

@@ -8,15 +8,16 @@ use std::time::Duration;
 use super::{Result, StepError};
 use crate::cluster::node::{Node, Overrides};
 use crate::cluster::observe::Observer;
-use crate::cluster::{Cluster, Creation, Images, Topology};
+use crate::cluster::{Cluster, Creation, Images, NewControlPlane, Topology};
 use crate::engine::Runtime;
 use crate::engine::label::Lifetime;
-use crate::event::Bus;
+use crate::event::{Bus, Work};
 use crate::fault::Faults;
 use crate::kubeadm::config::Shared;
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::kubeadm::policy::Policy;
 use crate::kubeadm::{Kubeadm, KubeadmError};
+use crate::sys::clock::Stamp;
 use crate::sys::redact::Redactor;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, Patience, patience, wait};
@@ -59,6 +60,8 @@ pub struct World {
     pub management: Option<Arc<Cluster>>,
     /// The samplers, from the start of kubeadm init.
     pub observer: Option<Observer>,
+    /// Whether each control plane is inspected after kubeadm has set it up, because invariants need that.
+    pub inspects_nodes: bool,
     /// Faults that outlast one step, and the proxies that record kubeadm's calls to etcd.
     pub faults: Faults,
     /// Changes to how kubeadm is run.
@@ -129,6 +132,7 @@ pub(super) struct Commands {
     /// For nodes with another kubeadm version.
     others: BTreeMap<String, Policy>,
     pub(super) kubeadm: Kubeadm,
+    inspects_nodes: bool,
 }
 
 impl Commands {
@@ -152,12 +156,21 @@ impl Commands {
             policy: policy(&cluster.first().name, &cluster.kubernetes)?,
             others: others.collect::<Result<_, KubeadmError>>()?,
             kubeadm: Kubeadm { events: world.events.clone(), redact: cluster.redactor(), stop: stop.clone(), level: overrides.level() },
+            inspects_nodes: world.inspects_nodes,
         })
     }
 
     /// The rules for the kubeadm version on a node.
     pub(super) fn policy(&self, node: &Node) -> &Policy {
         self.others.get(&node.name).unwrap_or(&self.policy)
+    }
+
+    /// Inspects a control plane on which kubeadm has succeeded, if invariants need that. `began`: when the `work` began.
+    pub(super) async fn inspect(&self, cluster: &Cluster, node: &Node, work: Work, began: Stamp) {
+        if self.inspects_nodes {
+            let has_member = cluster.has_member(node) && self.shared.kubeadm_overrides.cluster_setting("/etcd/external").is_none();
+            NewControlPlane { cluster, node, work, began, has_member }.inspect(&self.kubeadm.events, &self.kubeadm.stop).await;
+        }
     }
 
     /// For API servers, which become ready some seconds after kubeadm has ended.

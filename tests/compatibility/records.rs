@@ -78,6 +78,25 @@ fn events_of_format_4_give_a_report_and_the_same_verdicts() {
 }
 
 #[test]
+fn a_verdict_whose_reason_had_other_words_gives_no_warning() {
+    let mut events = String::new();
+    for line in SECOND.read(RUNS[1]).lines() {
+        let mut event = parse_json(line);
+        if let Some(reason) = event.pointer_mut("/judgement/saw") {
+            *reason = "as an older version said it".into();
+        }
+        events.extend([event.to_string(), "\n".into()]);
+    }
+    let folder = Folder::new();
+    folder.write("run/events.jsonl", &events);
+
+    let output = folder.joinder("report run", 0);
+
+    assert!(output.stderr.contains("as an older version said it"), "{output:?}");
+    assert_eq!(warnings(&output.stderr), [""; 0]);
+}
+
+#[test]
 fn events_of_format_4_lose_no_key() {
     for run in RUNS {
         let events = SECOND.read(run);

@@ -43,7 +43,7 @@ fn alarm(head: &str) -> Plan {
 async fn each_is_judged_once_and_what_could_be_seen_holds() {
     let rig = Rig::new();
     let ran = rig.run(&workflow("one", "parallel"), "r1", &Stop::new()).await;
-    assert_eq!(ran.result, CaseResult::default(), "nothing that was not seen leaves it inconclusive");
+    assert_eq!(ran.result, CaseResult::default(), "{:?}", judged(&ran));
     let names: Vec<&str> = judged(&ran).iter().map(|judgement| judgement.name.as_str()).collect();
     assert_eq!(names, Invariant::ALL.map(Invariant::title));
     let lines: Vec<String> = judged(&ran).iter().map(|j| format!("{} {:?}", j.name, j.verdict)).collect();

@@ -14,6 +14,7 @@ mod faults;
 mod growth;
 mod invariants;
 mod inventory;
+mod known_bugs;
 mod load;
 mod missing_evidence;
 mod node_names;

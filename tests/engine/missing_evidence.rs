@@ -1,18 +1,19 @@
-//! Missing evidence is never a pass. The expectations and faults come from their tables, each with the example in its documentation, so
-//! a new one is covered without a change here.
+//! Missing evidence is never a pass. The invariants, expectations and faults come from their tables, the last two with the examples in
+//! their documentation, so a new one is covered without a change here.
 
 use std::io::Read;
 
 use flate2::read::GzDecoder;
+use joinder::agent::Call;
 use joinder::engine::Fault;
-use joinder::event::{Entry, Event, Evidence, Judgement, State, Verdict};
-use joinder::expect::{Expectations, Seen, Window};
-use joinder::runner::Workflow;
+use joinder::event::{Entry, Event, Evidence, Judgement, NotCollected, Notice, State, Verdict};
+use joinder::expect::{CaseSetup, Expectations, Invariance, Invariant, InvariantVerdict, Invariants, Seen, Window};
+use joinder::runner::{CaseResult, Workflow};
 use joinder::sys::stop::Stop;
 use serde_json::{Value, json};
 
 use crate::support::engine::{Way, When};
-use crate::support::{Blindness, Rig, plan};
+use crate::support::{Blindness, Rig, plan, workflow};
 
 /// The keys of a table, each with the tasks of its example.
 fn examples(table: &str) -> Vec<(String, Vec<Value>)> {
@@ -80,7 +81,19 @@ impl Recording {
         let tasks = json!([{"name": "init", "init": {}}, {"name": "join", "join": {"watchCalls": true}, "expect": expect}]);
         let plan = plan(&json!({"version": 2, "cluster": {"controlPlanes": 3}, "tasks": tasks}).to_string());
         let seen = Seen { state: &state.cluster, topology: &plan.topology, versions: (None, None), window, ended, evidence };
-        plan.tasks[1].expect.judge(&seen)
+        plan.tasks[1].expect.assess(&seen).judgements
+    }
+
+    fn judge_invariants(&self) -> Vec<InvariantVerdict> {
+        let mut invariants = Invariance::new(&Invariants::default(), CaseSetup::default());
+        let mut state = State::default();
+        let mut verdicts = Vec::new();
+        for entry in &self.0 {
+            state.apply(entry);
+            verdicts.extend(invariants.apply(entry, &state.cluster));
+        }
+        verdicts.extend(invariants.end(&state.cluster));
+        verdicts
     }
 
     #[track_caller]
@@ -123,6 +136,51 @@ fn no_expectation_passes_or_fails_without_evidence() {
             }
         }
     }
+}
+
+/// Turns what an event reports of the cluster into the failure to collect it. False if there is no event for such a failure.
+fn fail_to_collect(event: &mut Event) -> bool {
+    let why = || "no answer".to_owned();
+    match event {
+        Event::Inspected { inspection, .. } => *inspection = Err(NotCollected(why())),
+        Event::Noticed { notice: notice @ Notice::DataHash { .. }, .. } => *notice = Notice::NoDataHash { why: why() },
+        Event::Etcd { .. } | Event::Noticed { .. } | Event::Member { .. } => return false,
+        _ => {}
+    }
+    true
+}
+
+#[test]
+fn no_invariant_passes_or_fails_without_evidence() {
+    let entries = include_str!("../data/invariants/events.jsonl").lines().map(|line| serde_json::from_str(line).expect("an event"));
+    let verdicts = Recording(entries.collect()).changed(fail_to_collect).judge_invariants();
+    assert_eq!(verdicts.len(), Invariant::ALL.len());
+
+    for InvariantVerdict { invariant, judgement, .. } in verdicts {
+        let expected = match invariant {
+            // joinder itself is the witness
+            Invariant::Limits | Invariant::NothingLeft => Verdict::Pass,
+            // no kubeadm has failed, the workflow asks for no proxy, and no learner was seen
+            Invariant::Cause | Invariant::Endpoints | Invariant::Promoted => Verdict::NotApplicable,
+            _ => Verdict::Inconclusive,
+        };
+        assert!(judgement.verdict == expected && !judgement.saw.is_empty(), "{judgement:?}");
+    }
+}
+
+#[test]
+fn an_inspection_that_an_old_record_lacks_is_not_applicable() {
+    let verdicts = Recording::read("join-parallel").judge_invariants();
+    let of_inspections = verdicts.iter().filter(|verdict| verdict.invariant.about().needs_inspection);
+    assert_eq!(of_inspections.map(|verdict| verdict.judgement.verdict).collect::<Vec<_>>(), [Verdict::NotApplicable; 10]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_inspection_that_fails_makes_the_case_inconclusive() {
+    let rig = Rig::new();
+    rig.nodes.refuse_calls(|call| matches!(call, Call::Inspect { .. }));
+    let ran = rig.run(&workflow("one", "serial"), "r1", &Stop::new()).await;
+    assert_eq!(ran.result, CaseResult { inconclusive: true, ..CaseResult::default() });
 }
 
 #[tokio::test(start_paused = true)]

@@ -282,13 +282,14 @@ async fn files_go_in_and_out() {
     let ran = ran(&rig, vec![task("in", copy_in(&["workers", "cp2"], &from)), task("out", out("cp1", "/kind/version"))]).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
     assert_eq!(std::fs::read_to_string(dir.path().join("to")).expect("copied"), "v1.36.3\n");
-    let staged = || rig.engine.calls().iter().filter(|call| call.op == "write files" && call.target == "one-worker-1").count();
-    assert_eq!(staged(), 3 + 1, "the node's own files, discovery and document, then the copy");
+    let staged = |rig: &Rig| rig.engine.calls().iter().filter(|call| call.op == "write files" && call.target == "one-worker-1").count();
+    assert_eq!(staged(&rig), 3 + 1, "the node's own files, discovery and document, then the copy");
 
     let over = copy(Location::Nodes(picks(&["cp1"]), "/kind/version".into()), Location::Nodes(picks(&["cp2", "workers"]), "/etc/".into()));
+    let rig = Rig::new();
     let ran = self::ran(&rig, vec![task("over", over)]).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
-    assert_eq!(staged(), 2 * (3 + 1), "the same in the second run");
+    assert_eq!(staged(&rig), 3 + 1, "the same from another node");
 
     let folder = dir.path().join("folder");
     std::fs::create_dir(&folder).expect("made");

@@ -127,6 +127,16 @@ impl Client {
         Ok(plain(self.limited("read the member list", self.inner.clone().member_list()).await?.members()))
     }
 
+    /// The URLs that this member advertises to peers and to clients.
+    ///
+    /// # Errors
+    /// Any [`EtcdError`]; [`Failure::Refused`] from a learner.
+    pub async fn own_urls(&self) -> Result<Vec<String>, EtcdError> {
+        let list = self.limited("read the member list", self.inner.clone().member_list()).await?;
+        let own = list.members().iter().filter(|member| Some(member.id()) == list.header().map(ResponseHeader::member_id));
+        Ok(own.flat_map(|member| member.peer_urls().iter().chain(member.client_urls())).cloned().collect())
+    }
+
     /// The member list, at least as fresh as the moment of the call: a linearizable read on the same member comes first, and
     /// fails without quorum.
     ///

@@ -13,7 +13,7 @@ const P256: &[u8] =
 const P384: &[u8] = &[0x30, 0x10, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x22];
 
 /// Reads a PEM key in any of the three formats; the error says why it cannot be used.
-pub(super) fn read(pem: &[u8]) -> Result<KeyPair, String> {
+pub(in crate::agent) fn read(pem: &[u8]) -> Result<KeyPair, String> {
     let key = PrivateKeyDer::from_pem_slice(pem).map_err(|e| e.to_string())?;
     let candidates = match &key {
         PrivateKeyDer::Pkcs8(key) => vec![key.secret_pkcs8_der().to_vec()],

@@ -6,4 +6,5 @@ mod key;
 mod leaf;
 
 pub use authority::{Authority, Issued, PkiError};
+pub(super) use key::read as read_key;
 pub use leaf::{Leaf, Usage};

@@ -16,6 +16,7 @@ mod tests;
 
 pub(super) use body::whole;
 pub(super) use call::status;
+pub(super) use rules::MARK as BYPASS_MARK;
 pub(super) use script::Script;
 pub use script::{Act, Disturb, Side};
 pub(super) use serve::serve;

@@ -12,7 +12,7 @@ const TABLE: &str = "joinder";
 /// The port on which etcd serves clients.
 const ETCD: u16 = 2379;
 /// The mark on the proxy's own connections, so that they are not redirected.
-pub(super) const MARK: u32 = 1;
+pub(in crate::agent) const MARK: u32 = 1;
 /// Timeout of one call of `nft`, which waits for the kernel's lock.
 const LIMIT: Duration = Duration::from_secs(10);
 

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use crate::agent::{Call, CallResult};
 use crate::cluster::node::Node;
 use crate::event::{Bus, Event, Notice};
+use crate::sys::clock::Stamp;
 use crate::sys::lock;
 
 /// Timeout of one member's answer.
@@ -44,8 +45,15 @@ async fn round(nodes: &Watched, answering: &BTreeSet<String>, events: &Bus) -> b
 
 /// One member's revision, compacted revision and hash; `None` from a learner, or without an answer.
 async fn ask(node: &Node, revision: Option<u64>, events: &Bus) -> Option<(u64, u64, u32)> {
-    let said = node.agent().ask(Call::DataHash { etcd: node.etcd(), revision }, ASK).await.ok()?;
-    let CallResult::Noticed { seen, notice } = said else { return None };
+    let (seen, notice) = match node.agent().ask(Call::DataHash { etcd: node.etcd(), revision }, ASK).await {
+        Ok(CallResult::Noticed { seen, notice }) => (seen, notice),
+        Ok(_) => return None,
+        Err(e) => {
+            let notice = Notice::NoDataHash { why: e.to_string() };
+            events.publish(Event::Noticed { node: node.name.clone(), seen: Stamp::now(), notice });
+            return None;
+        }
+    };
     let Notice::DataHash { revision, compacted, hash, .. } = notice else { return None };
     events.publish(Event::Noticed { node: node.name.clone(), seen, notice });
     Some((revision, compacted, hash))

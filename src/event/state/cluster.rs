@@ -1,11 +1,12 @@
 //! The state of one cluster as shown by its events: members, leaders, measurements, clients and kubeadm.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::joins::Timeline;
 use super::{Client, Faults, Held, History, Measures, NodeState, Silence};
-use crate::event::{EtcdSample, Member, MemberId, MemberStatus, Moment, Work};
+use crate::event::{Collected, EtcdSample, Inspection, Member, MemberId, MemberStatus, Moment, Work};
 use crate::sys::clock::Stamp;
 
 /// The last answer of a member expires after this time: samples come at least once a second.
@@ -124,6 +125,14 @@ pub struct ClusterState {
     pub(super) disturbed: Option<Stamp>,
     /// The faults that are currently active.
     pub(super) at_work: BTreeSet<String>,
+    /// The active faults that stop processes or disturb the network.
+    pub(super) interruptions: BTreeSet<String>,
+    /// When the last of those ended.
+    pub(super) interrupted_until: Option<Stamp>,
+    /// When `init` ended.
+    pub initialized: Option<Stamp>,
+    /// The first control plane as it was then; `None` if it was not inspected.
+    pub first_control_plane: Option<Arc<Collected<Box<Inspection>>>>,
     /// Each new leader or term, in order.
     pub terms: Vec<LeaderTerm>,
     /// Work on the whole cluster.
@@ -237,6 +246,31 @@ impl ClusterState {
     /// Whether nothing has disturbed etcd for this long. A member that was disconnected reports old state until it has caught up.
     pub fn is_quiet(&self, settle: Duration) -> bool {
         self.disturbed().is_none_or(|at| self.now > at.after(settle))
+    }
+
+    /// Has the workflow stopped a process or disturbed the network at this time or later, so that missing answers blame nobody?
+    pub fn was_interrupted_since(&self, since: Stamp) -> bool {
+        let has_member_down = self.downs.iter().any(|down| down.back.is_none_or(|back| back >= since) && self.is_member(down));
+        has_member_down || !self.interruptions.is_empty() || self.interrupted_until.is_some_and(|until| until >= since)
+    }
+
+    /// Does the node that was taken down still have a member?
+    fn is_member(&self, down: &Down) -> bool {
+        let is_its = |life: &&Life| life.node.as_ref() == Some(&down.node) && life.moments.values().any(|sight| sight.at <= down.from);
+        self.lives.values().filter(is_its).any(|life| life.sight(Moment::Removed).is_none())
+    }
+
+    /// For how long the cluster was watched after `init`; `None` without `init`.
+    pub fn watched_for(&self) -> Option<Duration> {
+        let deleted = self.works.iter().find(|(work, ..)| *work == Work::Delete).map(|(_, began, _)| *began);
+        Some(deleted.unwrap_or(self.now).since(self.initialized?))
+    }
+
+    /// A node whose member joinder could not sample until the end, although the workflow never took it down; and why.
+    pub fn unwatched_member(&self) -> Option<(&str, &str)> {
+        let was_never_down = |name: &str| self.downs.iter().all(|down| down.node != name);
+        let mut sampled = self.nodes.iter().filter(|(name, node)| node.has_member && was_never_down(name));
+        sampled.find_map(|(name, node)| Some((name.as_str(), node.lost.as_deref()?)))
     }
 
     /// The value if it was reported recently.

@@ -16,13 +16,14 @@ pub(super) fn words(event: &Event) -> Option<String> {
             let error = error.as_ref().map(|e| format!(": {e}")).unwrap_or_default();
             Some(format!("kubeadm on {node} {code}{error}"))
         }
-        Event::Noticed { node, notice: Notice::InitialCluster { entries }, .. } => {
+        Event::Noticed { node, notice: Notice::InitialCluster { entries, .. }, .. } => {
             Some(format!("etcd.yaml of {node} names {}", entries.join(",")))
         }
         Event::Noticed { node, notice: Notice::DataHash { revision, compacted, hash, .. }, .. } => {
             Some(format!("{node} has hash {hash:08x} of revisions {compacted} to {revision}"))
         }
         Event::Called { call } => Some(called(call)),
+        Event::Inspected { node, .. } => Some(format!("{node} was inspected")),
         _ => None,
     }
 }

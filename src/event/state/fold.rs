@@ -1,9 +1,11 @@
 //! Applies events to the state of a cluster.
 
+use std::sync::Arc;
+
 use super::joins::Explained;
 use super::members::FIRST_LIST;
 use super::{ClusterState, Down, KubeadmRun, LeaderTerm, Sight, Step, Stretch, slot};
-use crate::event::{Entry, EtcdSample, Event, FaultMoment, MemberId, Moment, NodeChange, Notice, Op, Work};
+use crate::event::{Entry, EtcdSample, Event, FaultMoment, MemberId, Moment, NodeChange, Notice, Op, Role, Work};
 use crate::sys::clock::Stamp;
 
 /// Lines of kubeadm that are kept of each node; a join writes about 500.
@@ -14,6 +16,8 @@ impl ClusterState {
     pub fn apply(&mut self, entry: &Entry) -> Vec<Event> {
         let mut follow = Vec::new();
         self.node_event(entry);
+        self.track_init(entry);
+        self.track_interruptions(entry);
         match &entry.event {
             Event::CaseStarted { plan, .. } => self.patience = plan.patience,
             Event::Etcd { node, sample } => follow.extend(self.sample(entry.seq, node, sample)),
@@ -93,6 +97,23 @@ impl ClusterState {
         stretches.iter().map(span).chain(notes).collect()
     }
 
+    fn track_init(&mut self, entry: &Entry) {
+        match &entry.event {
+            Event::Worked { work: Work::Init, .. } => self.initialized = Some(entry.at),
+            Event::Inspected { after: Work::Init, inspection, .. } => self.first_control_plane = Some(Arc::new(inspection.clone())),
+            _ => {}
+        }
+    }
+
+    fn track_interruptions(&mut self, entry: &Entry) {
+        let Event::Fault { id, moment, .. } = &entry.event else { return };
+        match moment {
+            FaultMoment::Done { interrupts: true, .. } => drop(self.interruptions.insert(id.clone())),
+            FaultMoment::Healed if self.interruptions.remove(id) => self.interrupted_until = Some(entry.at),
+            _ => {}
+        }
+    }
+
     /// Records which members a fault takes down, and when it lets them recover.
     fn fault(&mut self, fault: &(usize, String), moment: &FaultMoment, at: Stamp) {
         match moment {
@@ -136,7 +157,11 @@ impl ClusterState {
             self.terms.extend(self.terms.last().map(|_| LeaderTerm { from: entry.at, leader: MemberId(0), term: 0 }));
         }
         match &entry.event {
-            Event::NodeUp { node, address, .. } => self.node(node).replace(*address, entry.at),
+            Event::NodeUp { node, address, role } => {
+                let node = self.node(node);
+                node.replace(*address, entry.at);
+                node.has_member |= role.is_some_and(Role::has_member);
+            }
             Event::Etcd { node, sample } => self.said(node, sample, entry.seq),
             Event::KubeadmStarted { node, argv } => {
                 let command = argv.get(1).map_or("", String::as_str);

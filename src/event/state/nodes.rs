@@ -33,7 +33,7 @@ pub struct Held<T> {
 pub struct NodeState {
     /// Its fixed address.
     pub address: Option<Ipv4Addr>,
-    /// Whether its member is sampled. Only control planes and nodes of an etcd without Kubernetes are.
+    /// Whether its member is sampled, also if no sample has come. Only control planes and nodes of an etcd without Kubernetes are.
     pub has_member: bool,
     /// The member list as its member holds it; `None` while the member returns none.
     pub list: Option<Held<Vec<Member>>>,

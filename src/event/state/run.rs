@@ -176,6 +176,8 @@ pub struct Case {
     flags: Flags,
     /// Whether a signal stopped it before anything had failed.
     stopped: bool,
+    /// Whether it was recorded by a version that did not tell missing evidence from evidence that is not collected.
+    is_old_record: bool,
     samples: Samples,
 }
 
@@ -183,7 +185,8 @@ pub struct Case {
 #[derive(Clone, Copy, Debug, Default)]
 struct Flags {
     failed: bool,
-    inconclusive: bool,
+    /// `None` until the case has been decided.
+    inconclusive: Option<bool>,
     left: bool,
 }
 
@@ -330,6 +333,7 @@ impl Case {
             etcd,
             custom: plan.replaced.into_iter().chain((plan.patience > 1).then(|| format!("limits × {}", plan.patience))).collect(),
             vars,
+            is_old_record: !plan.requires_evidence,
             began: entry.at,
             tasks: tasks.into_iter().map(Task::planned).collect(),
             ..Self::default()
@@ -368,12 +372,15 @@ impl Case {
             Event::Judged { index, task, judgement } => {
                 let seen = Seen { judgement: judgement.clone(), shown: self.samples.shown(judgement), zero };
                 match (index, task.as_str()) {
+                    (0, INVARIANTS) if self.is_old_record => {
+                        self.invariants.push(Seen { judgement: seen.judgement.of_old_record(), ..seen });
+                    }
                     (0, INVARIANTS) => self.invariants.push(seen),
                     _ => self.task(*index, task).judged(seen),
                 }
             }
             Event::CaseFinished { failed, inconclusive, left, stopped, took, .. } => {
-                self.flags = Flags { failed: failed.is_some(), inconclusive: *inconclusive, left: *left };
+                self.flags = Flags { failed: failed.is_some(), inconclusive: Some(*inconclusive), left: *left };
                 self.stopped = *stopped;
                 self.took = Some(*took);
             }
@@ -410,7 +417,7 @@ impl Case {
             CaseEnd::Failed
         } else if any(Task::stopped) {
             CaseEnd::Stopped
-        } else if self.flags.inconclusive || any(|task| task.verdicts.iter().any(|seen| seen.judgement.verdict == Verdict::Inconclusive)) {
+        } else if self.flags.inconclusive.unwrap_or_else(|| self.verdicts(Verdict::Inconclusive) > 0) {
             CaseEnd::Inconclusive
         } else if self.flags.left || !self.left.is_empty() {
             CaseEnd::Left

@@ -11,10 +11,10 @@ pub(super) const ABOUT: About = About {
     wanted: "a kubeadm that fails names the cause, not the last symptom",
     evidence: "kubeadm's exit code and error line, and the member list: the error is not empty, not only the end of a wait, and does not blame the log of a member that never started",
     tolerance: "judged once a command",
-    unseen: "a command failed with an error that may be the cause",
     origin: "kubernetes/kubeadm#3269",
     ends_tasks: false,
     known_with_join: true,
+    ..About::USUAL
 };
 
 /// The first failure that may have reported the true cause.
@@ -41,13 +41,13 @@ impl Rule for Cause {
             self.0.get_or_insert_with(|| format!("{node}: {said}"));
             return None;
         };
-        Some(Shown::new(format!("kubeadm on {node} ended with exit code {code} and says {why}"), [entry.seq]))
+        Some(Shown::new(format!("kubeadm on {node} ended with exit code {code} and says {why}"), [entry.seq]).on(node))
     }
 
     fn end(&self, _: &View) -> End {
         match &self.0 {
-            None => End::Idle("no kubeadm failed".into()),
-            Some(said) => End::Unseen(format!("nobody can say whether it is the cause that {said}")),
+            None => End::NotApplicable("no kubeadm failed".into()),
+            Some(said) => End::NotApplicable(format!("nobody can say whether it is the cause that {said}")),
         }
     }
 }
@@ -71,9 +71,9 @@ mod tests {
         assert_eq!(judged(Some(symptom), true).0, Verdict::Fail);
         let behind = "error execution phase etcd-join: can only promote a learner member which is in sync with leader";
         assert_eq!(judged(Some(behind), false).0, Verdict::Fail);
-        assert_eq!(judged(Some(behind), true).0, Verdict::Inconclusive, "it may be so");
+        assert_eq!(judged(Some(behind), true).0, Verdict::NotApplicable, "it may be so");
         let cause = "error execution phase etcd-join: etcdserver: too many learner members in cluster";
-        assert_eq!(judged(Some(cause), false).0, Verdict::Inconclusive);
+        assert_eq!(judged(Some(cause), false).0, Verdict::NotApplicable);
         assert_eq!(EventFixture::new(1).judged(Invariant::Cause), (Verdict::NotApplicable, "no kubeadm failed".into()));
     }
 }

@@ -1,8 +1,9 @@
 //! I10: all voters have the same data: at the same revision and compacted revision, their hashes are equal.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use super::{About, End, Rule, Shown, View};
+use super::{About, End, ONE_VOTER, Rule, Shown, View};
 use crate::event::{Entry, Event, Notice};
 
 pub(super) const ABOUT: About = About {
@@ -10,13 +11,15 @@ pub(super) const ABOUT: About = About {
     wanted: "at the same revision, all voters have the same data",
     evidence: "each voter's `HashKV` at the end of each task, and every 10 s while there is no learner; compared where revision and compacted revision are equal",
     tolerance: "it differs twice in a row: a running compaction shows in one round only",
-    unseen: "no two voters answered for the same revision",
+    inconclusive: "the voters were asked in a quiet cluster, and no two answered for the same revision; or their last hashes differed",
     origin: "etcd-io/etcd#13766, #14139",
     ..About::USUAL
 };
 
 /// Number of revisions to keep.
 const REVISIONS: usize = 16;
+/// After a fault or an outage of a member, voters may not answer for this long.
+const SETTLE: Duration = Duration::from_secs(10);
 
 /// A node, its hash, and the event that shows it.
 type Answer = (String, u32, u64);
@@ -30,12 +33,20 @@ pub(super) struct DataEqual {
     equal: u64,
     revision: u64,
     last: Vec<u64>,
+    /// Why a voter gave no hash although nothing disturbed etcd.
+    unanswered: Option<String>,
 }
 
 impl Rule for DataEqual {
-    fn apply(&mut self, entry: &Entry, _: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
         if entry.event.begins_cluster() {
             self.said.clear();
+        }
+        if let Event::Noticed { node, notice: Notice::NoDataHash { why }, .. } = &entry.event
+            && view.is_quiet(view.extended(SETTLE))
+            && !view.join_failed(node)
+        {
+            self.unanswered.get_or_insert_with(|| why.clone());
         }
         let Event::Noticed { node, notice: Notice::DataHash { revision, compacted, hash, .. }, .. } = &entry.event else { return None };
         let said = self.said.entry((*revision, *compacted)).or_default();
@@ -63,8 +74,12 @@ impl Rule for DataEqual {
 
     fn end(&self, view: &View) -> End {
         match (self.equal, self.doubt.iter().next()) {
-            (_, Some((a, b))) => End::Unseen(format!("{a} and {b} differed in the last round and were not checked again")),
-            (0, None) => view.one_voter().unwrap_or_else(|| End::Unseen("no two voters told the hash of one revision".into())),
+            (_, Some((a, b))) => End::Inconclusive(format!("{a} and {b} differed in the last round and were not checked again")),
+            (0, None) => match &self.unanswered {
+                Some(why) => End::Inconclusive(format!("no two voters gave the hash of one revision: {why}")),
+                None if view.most_voters == 1 => End::NotApplicable(ONE_VOTER.into()),
+                None => End::NotApplicable("there were never two working voters to ask".into()),
+            },
             (equal, None) => {
                 End::Held(Shown::new(format!("equal {equal} times, at last at revision {}", self.revision), self.last.clone()))
             }
@@ -104,6 +119,6 @@ mod tests {
     #[test]
     fn other_revisions_and_other_compactions_are_not_compared() {
         let tale = EventFixture::of_three().hash(1, 100, 10, 7).hash(2, 101, 10, 8).hash(3, 100, 50, 9);
-        assert_eq!(tale.judged(ONE).0, Verdict::Inconclusive);
+        assert_eq!(tale.judged(ONE).0, Verdict::NotApplicable);
     }
 }

@@ -13,7 +13,6 @@ pub(super) const ABOUT: About = About {
     wanted: "kubeadm calls started voters only; it may ask a learner for its `Status`",
     evidence: "kubeadm's calls as the fault proxy saw them, and each voter's list",
     tolerance: "2 s around a promotion or a removal",
-    unseen: "there was no proxy between kubeadm and etcd",
     origin: "kubernetes/kubeadm#3287",
     known_with_join: true,
     ..About::USUAL
@@ -56,10 +55,10 @@ impl Rule for Endpoints {
     fn end(&self, view: &View) -> End {
         let calls: Vec<String> = self.calls.iter().map(|(method, times)| format!("{times} {method}")).collect();
         match (calls.is_empty(), self.open.first()) {
-            (true, _) if !view.has_kubeadm => End::Idle("no kubeadm runs here".into()),
-            (true, _) => End::Unseen("no proxy saw kubeadm's calls".into()),
+            (true, _) if !view.has_kubeadm => End::NotApplicable("no kubeadm runs here".into()),
+            (true, _) => End::NotApplicable("no proxy saw kubeadm's calls".into()),
             (_, Some((node, call, _))) => {
-                End::Unseen(format!("the run ended before it was known whether {}, called by {node}, is a voter", call.endpoint))
+                End::NotApplicable(format!("the run ended before it was known whether {}, called by {node}, is a voter", call.endpoint))
             }
             (false, None) => {
                 let all: u64 = self.calls.values().sum();
@@ -100,7 +99,7 @@ impl Endpoints {
         self.open = open.into_iter().filter(|(_, call, _)| self.stranger(call, spread)).collect();
         let (node, call, seq) = self.open.iter().find(|(_, call, _)| now.since(call.ended) > spread)?;
         let saw = format!("kubeadm of {node} sent {} to {}, which is not a started voter", call.method, call.endpoint);
-        Some(Shown::new(saw, [*seq]))
+        Some(Shown::new(saw, [*seq]).on(node))
     }
 }
 
@@ -137,9 +136,9 @@ mod tests {
         assert_eq!(late.judged(ONE).0, Verdict::Pass);
         let removed = tale().looks(1, &[1]).wait(500).proxied(3, "MemberRemove", 2).wait(3_000).looks(1, &[1]);
         assert_eq!(removed.judged(ONE).0, Verdict::Pass, "it had been one a moment before");
-        assert_eq!(tale().judged(ONE).0, Verdict::Inconclusive, "a proxy could have seen it");
+        assert_eq!(tale().judged(ONE).0, Verdict::NotApplicable, "the workflow has no proxy");
         let alone = EventFixture::new(1).looks(1, &[1]).judged(ONE);
         assert_eq!(alone, (Verdict::NotApplicable, "no kubeadm runs here".into()));
-        assert_eq!(tale().proxied(3, "Range", 3).judged(ONE).0, Verdict::Inconclusive, "it ends too early to say");
+        assert_eq!(tale().proxied(3, "Range", 3).judged(ONE).0, Verdict::NotApplicable, "it ends too early to say");
     }
 }

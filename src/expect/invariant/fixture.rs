@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::Invariance;
+use super::{CaseSetup, Invariance};
 use crate::event::{
     CallEnd, ClientCall, Entry, EtcdCall, EtcdSample, Event, FaultMoment, Member, MemberId, MemberStatus, Moment, Notice, Op, Outcome,
     State, Verdict, Work,
@@ -137,6 +137,12 @@ impl EventFixture {
         self.publish(Event::Member { id: MemberId(n), name: name(n), moment, seen })
     }
 
+    /// The same before the member has started.
+    pub(super) fn nameless_moment(self, n: u64, moment: Moment) -> Self {
+        let seen = stamp(self.ms);
+        self.publish(Event::Member { id: MemberId(n), name: String::new(), moment, seen })
+    }
+
     pub(super) fn kubeadm(self, n: u64, command: &str) -> Self {
         self.publish(Event::KubeadmStarted { node: name(n), argv: vec!["kubeadm".into(), command.into()] })
     }
@@ -150,13 +156,35 @@ impl EventFixture {
         self.publish(Event::KubeadmFinished { node: name(n), code, phase: None, error, took: Duration::ZERO })
     }
 
+    /// `init` ends on the first node, and the cluster is watched for a while.
+    pub(super) fn initialized(self) -> Self {
+        let began = stamp(self.ms);
+        self.publish(Event::Worked { work: Work::Init, on: name(1), began, took: Duration::ZERO }).wait(5_000).down(1)
+    }
+
+    pub(super) fn kubeadm_line(self, n: u64, line: &str) -> Self {
+        let seen = stamp(self.ms);
+        self.publish(Event::KubeadmLine { node: name(n), seen, line: line.to_owned() })
+    }
+
+    /// From the next sample on, this member reports that Raft index.
+    pub(super) fn at_index(mut self, n: u64, index: u64) -> Self {
+        self.own.entry(n).or_default().index = index;
+        self
+    }
+
     pub(super) fn joined(self, n: u64) -> Self {
         let began = stamp(self.ms);
         self.publish(Event::Worked { work: Work::Join, on: name(n), began, took: Duration::ZERO })
     }
 
     pub(super) fn manifest(self, n: u64, entries: &[&str]) -> Self {
-        let notice = Notice::InitialCluster { entries: entries.iter().map(|e| (*e).to_owned()).collect() };
+        self.named_manifest(n, &name(n), entries)
+    }
+
+    /// The same with this `--name`.
+    pub(super) fn named_manifest(self, n: u64, member: &str, entries: &[&str]) -> Self {
+        let notice = Notice::InitialCluster { entries: entries.iter().map(|e| (*e).to_owned()).collect(), name: Some(member.to_owned()) };
         let seen = stamp(self.ms);
         self.publish(Event::Noticed { node: name(n), seen, notice })
     }
@@ -215,17 +243,17 @@ impl EventFixture {
     /// The same with this limit for learners.
     pub(super) fn judged_with(self, one: Invariant, learners: usize) -> (Verdict, String) {
         let off = Invariant::ALL.into_iter().filter(|other| *other != one).collect();
-        let mut all = Invariance::new(&Invariants { fail_fast: true, off }, learners);
+        let mut all = Invariance::new(&Invariants { fail_fast: true, off }, CaseSetup { max_learners: learners, ..CaseSetup::default() });
         let mut state = State::default();
         state.cluster.patience = self.patience;
         for entry in &self.entry {
             state.apply(entry);
-            if let Some((_, broken)) = all.apply(entry, &state.cluster).pop() {
+            if let Some(broken) = all.apply(entry, &state.cluster).pop().map(|verdict| verdict.judgement) {
                 assert!(!broken.evidence.is_empty(), "what shows it?");
                 return (broken.verdict, broken.saw);
             }
         }
-        let (_, judgement) = all.end(&state.cluster).remove(0);
+        let judgement = all.end(&state.cluster).remove(0).judgement;
         (judgement.verdict, judgement.saw)
     }
 }

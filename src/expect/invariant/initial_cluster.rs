@@ -11,7 +11,7 @@ pub(super) const ABOUT: About = About {
     wanted: "a joining member's `--initial-cluster` is the member list at the time it was added, each entry with its own name",
     evidence: "`/etc/kubernetes/manifests/etcd.yaml` as written during `kubeadm join`, and the first list that holds the new member; a repeated join may have the current list",
     tolerance: "judged once a join",
-    unseen: "no join wrote a manifest, or several members were added between two samples",
+    inconclusive: "a join succeeded, and its manifest or its member was not seen; or several members were added between two samples",
     origin: "kubernetes/kubeadm#2005, #2095",
     ..About::USUAL
 };
@@ -26,6 +26,10 @@ pub(super) struct InitialCluster {
     open: Vec<Manifest>,
     equal: Examples,
     unsure: Option<String>,
+    /// Nodes on which a join has written a manifest.
+    written: BTreeSet<String>,
+    /// Nodes whose joins have succeeded.
+    joined: BTreeSet<String>,
 }
 
 struct Add {
@@ -37,17 +41,22 @@ struct Add {
 
 struct Manifest {
     node: String,
+    /// Its `--name`.
+    name: String,
     entries: Vec<String>,
     seq: u64,
 }
 
 impl Rule for InitialCluster {
     fn apply(&mut self, told: &Entry, view: &View) -> Option<Shown> {
-        if let Event::Noticed { node, notice: Notice::InitialCluster { entries }, .. } = &told.event
+        if let Event::Noticed { node, notice: Notice::InitialCluster { entries, name }, .. } = &told.event
             && view.nodes.get(node).is_some_and(|node| node.joining)
         {
-            self.open.push(Manifest { node: node.clone(), entries: entries.clone(), seq: told.seq });
+            self.written.insert(node.clone());
+            let name = name.clone().unwrap_or_else(|| node.clone());
+            self.open.push(Manifest { node: node.clone(), name, entries: entries.clone(), seq: told.seq });
         }
+        self.joined.extend(view.joined_with_member(&told.event).map(str::to_owned));
         if let Event::Etcd { sample, .. } = &told.event
             && let Some(list) = &sample.members
         {
@@ -57,12 +66,16 @@ impl Rule for InitialCluster {
     }
 
     fn end(&self, view: &View) -> End {
-        match (self.equal.is_empty(), &self.unsure, self.open.first()) {
-            (_, Some(why), _) => End::Unseen(why.clone()),
-            (_, None, Some(open)) => End::Unseen(format!("no list contains the member that {} added", open.node)),
-            (true, None, None) => view.no_join().unwrap_or_else(|| End::Unseen("no join was seen to write etcd's manifest".into())),
-            (false, None, None) => End::Held(self.equal.shown("equal for ", ", ")),
+        if let Some(why) = &self.unsure {
+            return End::Inconclusive(why.clone());
         }
+        if let Some(node) = self.joined.difference(&self.written).next() {
+            return End::Inconclusive(format!("{node} joined, but was not seen to write etcd's manifest"));
+        }
+        if let Some(open) = self.open.iter().find(|open| self.joined.contains(&open.node)) {
+            return End::Inconclusive(format!("no list contains the member that {} added", open.node));
+        }
+        if self.equal.is_empty() { view.without_joins() } else { End::Held(self.equal.shown("equal for ", ", ")) }
     }
 }
 
@@ -115,7 +128,7 @@ fn check(manifest: &Manifest, list: &[Member], own: Option<&str>) -> Option<Stri
     if names_said.contains("") || names_said.len() != parts.len() {
         return Some(format!("the entries of {said} do not all have different names"));
     }
-    let named = |(name, url): &(&str, &str)| own.is_none_or(|own| !url.contains(&format!("//{own}:")) || *name == manifest.node);
+    let named = |(name, url): &(&str, &str)| own.is_none_or(|own| !url.contains(&format!("//{own}:")) || *name == manifest.name);
     if !parts.iter().all(named) {
         return Some(format!("its own entry in {said} has a wrong name"));
     }
@@ -163,6 +176,16 @@ mod tests {
         let two = EventFixture::new(3).looks(1, &[1]).kubeadm(2, "join").kubeadm(3, "join");
         let two = two.manifest(3, &["cp-1=https://10.0.0.1:2380", "cp-3=https://10.0.0.3:2380"]).learners(1, &[2, 3]);
         assert_eq!(two.judged(ONE).0, Verdict::Inconclusive);
-        assert_eq!(joining().manifest(3, &["cp-3=https://10.0.0.3:2380"]).judged(ONE).0, Verdict::Inconclusive, "no list since");
+        let written = joining().down(3).manifest(3, &["cp-3=https://10.0.0.3:2380"]);
+        assert_eq!(written.clone().judged(ONE).0, Verdict::NotApplicable, "the join has not ended");
+        assert_eq!(written.joined(3).judged(ONE).0, Verdict::Inconclusive, "no list since");
+        assert_eq!(joining().down(3).joined(3).judged(ONE).0, Verdict::Inconclusive, "no manifest");
+    }
+
+    #[test]
+    fn the_member_may_have_another_name_than_its_container() {
+        let entries = ["cp-1=https://10.0.0.1:2380", "cp-2=https://10.0.0.2:2380", "master.lab.example=https://10.0.0.3:2380"];
+        let judged = |name| joining().named_manifest(3, name, &entries).adds_to(1, &[1, 2], 3).judged(ONE).0;
+        assert_eq!((judged("master.lab.example"), judged("cp-3")), (Verdict::Pass, Verdict::Fail));
     }
 }

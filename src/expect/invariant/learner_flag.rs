@@ -12,8 +12,9 @@ pub(super) const ABOUT: About = About {
     wanted: "the member list and the member itself agree within 5s on whether it is a learner",
     evidence: "each member's status, and the list that changed last",
     tolerance: "5 s: a new voter answers as a learner until it has applied its promotion",
-    unseen: "no member answered while a list held it",
+    inconclusive: "no member answered while a list held it",
     origin: "etcd-io/etcd#19557",
+    needs_all_samples: true,
     ..About::USUAL
 };
 
@@ -62,9 +63,9 @@ impl Rule for LearnerFlag {
         })
     }
 
-    fn end(&self, _: &View) -> End {
+    fn end(&self, view: &View) -> End {
         if self.agreed == 0 {
-            return End::Unseen("no member was seen beside a list that holds it".into());
+            return view.without_answers("no member answered while a list held it");
         }
         let apart = if self.longest.is_zero() { String::new() } else { format!(", apart for {} at the longest", human(self.longest)) };
         End::Held(Shown::new(format!("agreed {} times{apart}", self.agreed), [self.last]))

@@ -10,7 +10,7 @@ pub(super) const ABOUT: About = About {
     title: "I4 learner-limit",
     wanted: "never more learners than etcd's `max-learners` (default: 1)",
     evidence: "each voter's list",
-    unseen: "no voter returned a list",
+    inconclusive: "no voter returned a list",
     origin: "etcd enforces it; the evidence shows how long each learner held the slot",
     ..About::USUAL
 };
@@ -38,7 +38,7 @@ impl Rule for LearnerLimit {
                 let list = sample.members.as_ref()?;
                 self.looked = true;
                 let learners = list.iter().filter(|member| member.learner).count();
-                if learners > view.max_learners {
+                if learners > view.setup.max_learners {
                     return Some(Shown::new(format!("{learners} learners in the list of {node}: {}", names(list)), [entry.seq]));
                 }
             }
@@ -47,9 +47,9 @@ impl Rule for LearnerLimit {
         None
     }
 
-    fn end(&self, _: &View) -> End {
+    fn end(&self, view: &View) -> End {
         if !self.looked {
-            return End::Unseen("no voter gave its list".into());
+            return view.without_answers("no voter returned a list");
         }
         End::Held(if self.held.is_empty() { Shown::new("nobody learned", []) } else { self.held.shown("the slot was held by ", ", ") })
     }
@@ -70,7 +70,7 @@ mod tests {
         assert_eq!((verdict, saw.as_str()), (Verdict::Pass, "the slot was held by cp-2 3.0s"));
         let (verdict, saw) = one.learners(1, &[2, 3]).judged(ONE);
         assert_eq!((verdict, saw.as_str()), (Verdict::Fail, "2 learners in the list of cp-1: cp-1, 2 (learner), 3 (learner)"));
-        assert_eq!(EventFixture::new(1).judged(ONE).0, Verdict::Inconclusive);
+        assert_eq!(EventFixture::new(1).initialized().judged(ONE).0, Verdict::Inconclusive);
         let two = || EventFixture::new(4).learners(1, &[2, 3]);
         assert_eq!(two().judged_with(ONE, 2).0, Verdict::Pass, "etcd's own limit is another");
         assert_eq!(two().learners(1, &[2, 3, 4]).judged_with(ONE, 2).0, Verdict::Fail);

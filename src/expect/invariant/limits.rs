@@ -8,10 +8,8 @@ pub(super) const ABOUT: About = About {
     title: "I11 limits",
     wanted: "every task ends by itself within its `timeout`",
     evidence: "how the tasks ended, except those whose failure is ignored or known",
-    unseen: "no task ended",
     origin: "k3s-io/k3s#12794",
     ends_tasks: false,
-    known_with_join: true,
     ..About::USUAL
 };
 
@@ -39,7 +37,7 @@ impl Rule for Limits {
 
     fn end(&self, _: &View) -> End {
         match self.ended {
-            0 => End::Unseen("no task ended".into()),
+            0 => End::NotApplicable("no task ended".into()),
             ended => End::Held(Shown::new(format!("{ended} tasks ended, none that counts at its limit"), [self.last])),
         }
     }
@@ -60,6 +58,6 @@ mod tests {
         assert_eq!(judged(late(), true), (Verdict::Fail, "task \"join\" was ended at its limit of 5m00s".into()));
         assert_eq!(judged(late(), false).0, Verdict::Pass);
         assert_eq!(judged(Outcome::Failed { reason: "x".into() }, true).0, Verdict::Pass);
-        assert_eq!(EventFixture::new(1).judged(Invariant::Limits).0, Verdict::Inconclusive);
+        assert_eq!(EventFixture::new(1).judged(Invariant::Limits).0, Verdict::NotApplicable);
     }
 }

@@ -1,12 +1,17 @@
 //! Invariants: conditions that must hold at every event while a workflow runs. One file each, and one line in the table below.
 
+mod after_join;
 mod cause;
+mod comparison;
 mod data_equal;
 mod endpoints;
+mod etcd_auth;
+mod etcd_on_disk;
 #[cfg(test)]
 mod fixture;
 mod initial_cluster;
 mod judge;
+mod learner_first;
 mod learner_flag;
 mod learner_limit;
 mod limits;
@@ -14,19 +19,29 @@ mod no_alarm;
 mod nothing_left;
 mod one_cluster;
 mod one_leader;
+mod promoted;
+mod reachable;
 mod rule;
+mod same_certificates;
+mod same_files;
+mod same_kubeconfigs;
+mod same_kubelet;
+mod same_labels;
 mod same_list;
+mod same_manifests;
+mod serves_writes;
 mod settings;
 mod stable_leader;
 mod started;
 mod truthful;
 mod write_gap;
 
-pub use judge::Invariance;
-pub use rule::About;
+pub use judge::{Invariance, InvariantVerdict};
+pub use rule::{About, CaseSetup};
 pub use settings::Invariants;
 
-use rule::{End, Examples, Rule, Shown, View, leader, names};
+use after_join::{AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use rule::{EXTERNAL_ETCD, End, Examples, ONE_VOTER, Rule, Shown, View, leader, names};
 
 rule::invariants! {
     one_cluster::OneCluster,
@@ -45,4 +60,16 @@ rule::invariants! {
     one_leader::OneLeader,
     no_alarm::NoAlarm,
     stable_leader::StableLeader,
+    learner_first::LearnerFirst,
+    promoted::Promoted,
+    same_manifests::SameManifests,
+    same_kubelet::SameKubelet,
+    same_kubeconfigs::SameKubeconfigs,
+    same_certificates::SameCertificates,
+    same_files::SameFiles,
+    same_labels::SameLabels,
+    etcd_auth::EtcdAuth,
+    etcd_on_disk::EtcdOnDisk,
+    reachable::Reachable,
+    serves_writes::ServesWrites,
 }

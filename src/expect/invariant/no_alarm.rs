@@ -8,8 +8,9 @@ pub(super) const ABOUT: About = About {
     title: "no-alarm",
     wanted: "no member raises an alarm",
     evidence: "the errors in each member's status: `NOSPACE`, `CORRUPT`",
-    unseen: "no member reported its status",
+    inconclusive: "no member reported its status",
     origin: "etcd-io/etcd#13766",
+    needs_all_samples: true,
     ..About::USUAL
 };
 
@@ -29,9 +30,9 @@ impl Rule for NoAlarm {
         Some(Shown::new(format!("{node}: {alarm}"), [entry.seq]))
     }
 
-    fn end(&self, _: &View) -> End {
+    fn end(&self, view: &View) -> End {
         match self.looks {
-            0 => End::Unseen("no member told its status".into()),
+            0 => view.without_answers("no member reported its status"),
             looks => End::Held(Shown::new(format!("none in {looks} statuses"), [self.last])),
         }
     }
@@ -49,6 +50,6 @@ mod tests {
         assert_eq!(tale("etcdserver: no leader").0, Verdict::Pass);
         let (verdict, saw) = tale("memberID:2 alarm:NOSPACE ");
         assert_eq!((verdict, saw.as_str()), (Verdict::Fail, "cp-2: memberID:2 alarm:NOSPACE "));
-        assert_eq!(EventFixture::new(1).judged(Invariant::NoAlarm).0, Verdict::Inconclusive);
+        assert_eq!(EventFixture::new(1).initialized().judged(Invariant::NoAlarm).0, Verdict::Inconclusive);
     }
 }

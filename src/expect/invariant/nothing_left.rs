@@ -7,7 +7,6 @@ pub(super) const ABOUT: About = About {
     title: "I13 nothing-left",
     wanted: "the clean-up leaves nothing behind",
     evidence: "the last clean-up of the case",
-    unseen: "nothing was cleaned up (`--retain`)",
     origin: "its exit code is 101 if nothing else fails",
     ..About::USUAL
 };
@@ -26,7 +25,7 @@ impl Rule for NothingLeft {
 
     fn end(&self, _: &View) -> End {
         match &self.0 {
-            None => End::Unseen("nothing was cleaned up".into()),
+            None => End::NotApplicable("nothing was cleaned up".into()),
             Some((removed, left, seq)) if left.is_empty() => End::Held(Shown::new(format!("{removed} objects removed"), [*seq])),
             Some((_, left, seq)) => End::Broken(Shown::new(left.join("; "), [*seq])),
         }
@@ -46,6 +45,6 @@ mod tests {
         let left = EventFixture::new(1).cleaned(&["network x: in use"]);
         assert_eq!(left.clone().judged(ONE), (Verdict::Fail, "network x: in use".into()));
         assert_eq!(left.cleaned(&[]).judged(ONE).0, Verdict::Pass, "it was removed after all");
-        assert_eq!(EventFixture::new(1).judged(ONE).0, Verdict::Inconclusive, "kept");
+        assert_eq!(EventFixture::new(1).judged(ONE).0, Verdict::NotApplicable, "kept");
     }
 }

@@ -9,8 +9,9 @@ pub(super) const ABOUT: About = About {
     title: "I1 one-cluster",
     wanted: "all running members have the same cluster ID",
     evidence: "the cluster ID in the status of each member, also of those that no list holds",
-    unseen: "no member reported a cluster ID",
+    inconclusive: "no member reported a cluster ID",
     origin: "k0sproject/k0s#5149, gardener/etcd-druid#361",
+    needs_all_samples: true,
     ..About::USUAL
 };
 
@@ -44,10 +45,10 @@ impl Rule for OneCluster {
         None
     }
 
-    fn end(&self, _: &View) -> End {
+    fn end(&self, view: &View) -> End {
         match &self.first {
             Some((id, _, seq)) => End::Held(Shown::new(format!("{id}, of {} members", self.members.len()), [*seq, self.last])),
-            None => End::Unseen("no member told its cluster's id".into()),
+            None => view.without_answers("no member reported a cluster ID"),
         }
     }
 }
@@ -71,6 +72,6 @@ mod tests {
     fn a_reset_and_a_new_init_make_another_one() {
         let tale = EventFixture::of_three().down(1).down(2).down(3).kubeadm(1, "init").cluster(1, 0xbad).looks(1, &[1]);
         assert_eq!(tale.judged(ONE).0, Verdict::Pass);
-        assert_eq!(EventFixture::new(1).judged(ONE).0, Verdict::Inconclusive, "nobody told");
+        assert_eq!(EventFixture::new(1).initialized().judged(ONE).0, Verdict::Inconclusive, "nobody told");
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{About, End, Rule, Shown, View, leader};
+use super::{About, End, ONE_VOTER, Rule, Shown, View, leader};
 use crate::event::{Entry, Event, MemberId};
 use crate::sys::clock::human;
 
@@ -12,8 +12,9 @@ pub(super) const ABOUT: About = About {
     wanted: "no term has two leaders",
     evidence: "leader and term in each member's status, for the last 64 terms",
     tolerance: "3 s: etcd reads leader and term from two places, so a pair counts once a member has reported it for that long",
-    unseen: "no member named a leader for 3 s",
+    inconclusive: "no member named a leader",
     origin: "Raft's election safety",
+    needs_all_samples: true,
     ..About::USUAL
 };
 
@@ -53,8 +54,12 @@ impl Rule for OneLeader {
 
     fn end(&self, view: &View) -> End {
         if self.terms.is_empty() {
-            // a single voter is always the leader
-            return view.one_voter().unwrap_or_else(|| End::Unseen(format!("no member named a leader for {}", human(view.extended(SURE)))));
+            return match view.most_voters {
+                // a single voter is always the leader
+                1 => End::NotApplicable(ONE_VOTER.into()),
+                _ if view.terms.is_empty() => view.without_answers("no member named a leader"),
+                _ => End::NotApplicable(format!("no term lasted for {}", human(view.extended(SURE)))),
+            };
         }
         let terms: Vec<String> = self.terms.iter().map(|(term, (leader, ..))| format!("{leader} in term {term}")).collect();
         End::Held(Shown::new(terms.join(", "), self.terms.values().map(|(.., seq)| *seq).collect::<Vec<_>>()))
@@ -75,8 +80,8 @@ mod tests {
         assert_eq!(torn.judged(Invariant::OneLeader), (Verdict::Pass, "1 in term 7, 3 in term 8".to_owned()));
         let (verdict, saw) = time(tale.leads(2, 7, 3), 5).judged(Invariant::OneLeader);
         assert_eq!((verdict, saw.as_str()), (Verdict::Fail, "in term 7 cp-1 follows 1, and cp-2 3"));
-        assert_eq!(EventFixture::new(1).judged(Invariant::OneLeader).0, Verdict::Inconclusive);
-        assert_eq!(EventFixture::of_three().judged(Invariant::OneLeader).0, Verdict::Inconclusive, "it could have been seen");
+        assert_eq!(EventFixture::new(1).initialized().judged(Invariant::OneLeader).0, Verdict::Inconclusive);
+        assert_eq!(EventFixture::of_three().judged(Invariant::OneLeader).0, Verdict::NotApplicable, "the term is too young");
         let only = EventFixture::new(1).leads(1, 2, 1).looks(1, &[1]).judged(Invariant::OneLeader);
         assert_eq!(only, (Verdict::NotApplicable, "there was one voter all the time".into()));
     }

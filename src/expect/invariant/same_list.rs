@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{About, End, Rule, Shown, View, names};
+use super::{About, End, ONE_VOTER, Rule, Shown, View, names};
 use crate::event::{Entry, Event, Held, Member, MemberStatus};
 use crate::sys::clock::human;
 
@@ -11,8 +11,9 @@ pub(super) const ABOUT: About = About {
     wanted: "all voters hold the same member list within 3s of a change",
     evidence: "each voter's own list: IDs, names, peer URLs, learner flags",
     tolerance: "two lists differ for 3 s, in two samples each: a change spreads with the log, and on two busy cores that has taken more than 1 s",
-    unseen: "there were never two voters that returned a list",
+    inconclusive: "a control plane joined, but no two voters returned their lists",
     origin: "etcd-io/etcd#19557, #20995",
+    needs_all_samples: true,
     ..About::USUAL
 };
 
@@ -29,12 +30,15 @@ pub(super) struct SameList {
     most: usize,
     longest: Duration,
     last: Vec<u64>,
+    /// Whether a join has succeeded, so that there were two voters to ask.
+    has_second_voter: bool,
 }
 
 type Voter<'a> = (&'a str, &'a Held<Vec<Member>>, &'a Held<MemberStatus>);
 
 impl Rule for SameList {
     fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
+        self.has_second_voter |= view.joined_with_member(&entry.event).is_some();
         let Event::Etcd { node, .. } = &entry.event else { return None };
         let voters: Vec<Voter<'_>> = view.voters().collect();
         let one = voters.iter().find(|(name, ..)| name == node)?;
@@ -66,7 +70,12 @@ impl Rule for SameList {
 
     fn end(&self, view: &View) -> End {
         if self.compared == 0 {
-            return view.one_voter().unwrap_or_else(|| End::Unseen("there were never two voters that gave their lists".into()));
+            return match view.most_voters {
+                _ if self.has_second_voter => End::Inconclusive("no two voters returned their lists".into()),
+                0 => view.without_answers("no voter returned a list"),
+                1 => End::NotApplicable(ONE_VOTER.into()),
+                _ => End::NotApplicable("there were never two working voters".into()),
+            };
         }
         let apart = if self.longest.is_zero() { String::new() } else { format!(", apart for {} at the longest", human(self.longest)) };
         End::Held(Shown::new(format!("the same list {} times, on up to {} voters{apart}", self.compared, self.most), self.last.clone()))

@@ -39,6 +39,11 @@ impl Invariants {
     pub fn on(&self) -> impl Iterator<Item = Invariant> {
         Invariant::ALL.into_iter().filter(|one| !self.off.contains(one))
     }
+
+    /// Do control planes have to be inspected?
+    pub fn need_inspections(&self) -> bool {
+        self.on().any(|one| one.about().needs_inspection)
+    }
 }
 
 impl Invariant {

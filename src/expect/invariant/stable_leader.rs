@@ -11,7 +11,7 @@ pub(super) const ABOUT: About = About {
     wanted: "the leader changes only if a member or a fault gave cause, and at most once more for each join",
     evidence: "the highest term in which a voter names a leader",
     tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started answering, a voter that never started, a reset, a fault",
-    unseen: "no voter named a leader",
+    inconclusive: "no voter named a leader",
     origin: "joins were measured to change no leader; kubeadm's own tests allow one change",
     ..About::USUAL
 };
@@ -65,7 +65,7 @@ impl Rule for StableLeader {
 
     fn end(&self, view: &View) -> End {
         if self.term.is_none() {
-            return End::Unseen("no voter named a leader".into());
+            return view.without_answers("no voter named a leader");
         }
         let open = self.open.iter().filter(|(at, ..)| !explained(*at, view));
         let without: Vec<&str> = self.unexplained.iter().chain(open).map(|(_, what, _)| what.as_str()).collect();

@@ -12,7 +12,7 @@ pub(super) const ABOUT: About = About {
     wanted: "every member has a name 10s after its join has ended",
     evidence: "the list that changed last; a peer URL shows which node a member belongs to",
     tolerance: "10 s after the node's `kubeadm join` has ended or the member was first seen, since the kubelet may still be starting it; without Kubernetes, 10 s after its process was seen to start",
-    unseen: "no voter returned a list, or the case ended within the 10 s",
+    inconclusive: "no voter returned a list",
     origin: "kubernetes-sigs/cluster-api#13221, kubernetes/kubeadm#3269",
     known_with_join: true,
     ..About::USUAL
@@ -42,7 +42,7 @@ impl Rule for Started {
             let age = sample.seen.since(since);
             if !waits && age >= view.extended(WITHIN) {
                 let saw = format!("member {} of {who} is without a name, and no join of it has run for {}", member.id, human(age));
-                return Some(Shown::new(saw, [seq, entry.seq]));
+                return Some(Shown::new(saw, [seq, entry.seq]).on(&who));
             }
         }
         None
@@ -50,9 +50,9 @@ impl Rule for Started {
 
     fn end(&self, view: &View) -> End {
         match (self.last, self.nameless.iter().next()) {
-            (None, _) => End::Unseen("no voter gave its list".into()),
+            (None, _) => view.without_answers("no voter returned a list"),
             (Some(_), Some((id, _))) => {
-                End::Unseen(format!("member {id} had no name at the end, but for less than {}", human(view.extended(WITHIN))))
+                End::NotApplicable(format!("member {id} had no name at the end, but for less than {}", human(view.extended(WITHIN))))
             }
             (Some(last), None) => End::Held(Shown::new(format!("all of up to {} members have names", self.most), [last])),
         }
@@ -87,9 +87,9 @@ mod tests {
     #[test]
     fn a_member_that_never_starts_breaks_it_after_its_join() {
         let tale = joining().wait(60_000).adds(1, 2);
-        assert_eq!(tale.clone().judged(ONE).0, Verdict::Inconclusive, "its join goes on");
+        assert_eq!(tale.clone().judged(ONE).0, Verdict::NotApplicable, "its join goes on");
         let tale = tale.ends(2, Some(1), Some("etcd-join: timed out")).wait(9_000).adds(1, 2);
-        assert_eq!(tale.clone().judged(ONE).0, Verdict::Inconclusive, "there is time yet");
+        assert_eq!(tale.clone().judged(ONE).0, Verdict::NotApplicable, "there is time yet");
         let (verdict, saw) = tale.wait(1_500).adds(1, 2).judged(ONE);
         assert_eq!((verdict, saw.as_str()), (Verdict::Fail, "member 2 of cp-2 is without a name, and no join of it has run for 10.5s"));
     }
@@ -103,9 +103,9 @@ mod tests {
     #[test]
     fn in_an_etcd_alone_the_clock_begins_with_the_process() {
         let added = || EventFixture::new(2).looks(1, &[1]).adds(1, 2).wait(60_000).adds(1, 2);
-        assert_eq!(added().judged(ONE).0, Verdict::Inconclusive, "the workflow has not started it yet");
+        assert_eq!(added().judged(ONE).0, Verdict::NotApplicable, "the workflow has not started it yet");
         let runs = added().runs(2).wait(9_000).adds(1, 2);
-        assert_eq!(runs.clone().judged(ONE).0, Verdict::Inconclusive, "there is time yet");
+        assert_eq!(runs.clone().judged(ONE).0, Verdict::NotApplicable, "there is time yet");
         assert_eq!(runs.wait(1_500).adds(1, 2).judged(ONE).0, Verdict::Fail);
     }
 
@@ -115,6 +115,6 @@ mod tests {
         assert_eq!(late.judged(ONE).0, Verdict::Pass);
         let removed = joining().ends(2, Some(1), None).wait(9_900).looks(1, &[1]).wait(9_900).looks(1, &[1]);
         assert_eq!(removed.judged(ONE).0, Verdict::Pass);
-        assert_eq!(EventFixture::new(1).judged(ONE).0, Verdict::Inconclusive);
+        assert_eq!(EventFixture::new(1).initialized().judged(ONE).0, Verdict::Inconclusive);
     }
 }

@@ -1,4 +1,4 @@
-//! I7: kubeadm's result of a join is true. A successful join has added a started voter with that name that serves clients; a failed one
+//! I7: kubeadm's result of a join is true. A successful join has added a started voter that serves clients; a failed one
 //! leaves no voter without a name, because that would be hard to repair.
 
 use std::time::Duration;
@@ -12,7 +12,7 @@ pub(super) const ABOUT: About = About {
     wanted: "a successful join has given a started voter that serves, and a failed one leaves no voter without a name",
     evidence: "the ends of the step and of kubeadm, the member list, the member's own status",
     tolerance: "10 s; what a failed join has left is read 1 s after it",
-    unseen: "no control plane joined, or no voter answered afterwards",
+    inconclusive: "no voter answered after a join",
     origin: "kubernetes/kubeadm#3111, #3317; kubernetes/kubernetes#138403",
     known_with_join: true,
     ..About::USUAL
@@ -48,7 +48,7 @@ enum Look {
 impl Rule for Truthful {
     fn apply(&mut self, told: &Entry, view: &View) -> Option<Shown> {
         let claim = |node: &String, joined| Claim { node: node.clone(), joined, at: told.at, seq: told.seq };
-        let member = |node: &String| view.nodes.get(node).filter(|node| node.has_member);
+        let member = |node: &String| view.nodes.get(node).filter(|node| node.has_member && !view.setup.has_external_etcd);
         match &told.event {
             Event::Worked { work: Work::Join, on, .. } if member(on).is_some() => self.open.push(claim(on, true)),
             Event::Etcd { .. } => {}
@@ -76,14 +76,12 @@ impl Rule for Truthful {
         for claim in &self.open {
             match last.filter(|list| !claim.joined && list.last >= claim.at).map(|list| residue(claim, list, view)) {
                 Some(Look::True(saw, shows)) => seen.push(saw, shows),
-                Some(Look::False(saw, shows)) => return End::Broken(Shown::new(saw, shows)),
-                Some(Look::NotYet) | None => {
-                    return End::Unseen(format!("nobody could look at {} after its join", claim.node));
-                }
+                Some(Look::False(saw, shows)) => return End::Broken(Shown::new(saw, shows).on(&claim.node)),
+                Some(Look::NotYet) | None => return unconfirmed(claim, view),
             }
         }
         if seen.is_empty() {
-            return view.no_join().unwrap_or_else(|| End::Unseen("no control plane's join ended".into()));
+            return view.without_joins();
         }
         End::Held(seen.shown("", "; "))
     }
@@ -95,7 +93,7 @@ impl Truthful {
         for claim in std::mem::take(&mut self.open) {
             match if claim.joined { joined(&claim, view) } else { failed(&claim, view) } {
                 Look::True(saw, shows) => self.seen.push(saw, shows),
-                Look::False(saw, shows) => return Some(Shown::new(saw, shows)),
+                Look::False(saw, shows) => return Some(Shown::new(saw, shows).on(&claim.node)),
                 Look::NotYet => open.push(claim),
             }
         }
@@ -104,19 +102,40 @@ impl Truthful {
     }
 }
 
+/// The result if the case ended before the samples showed whether a claim is true.
+fn unconfirmed(claim: &Claim, view: &View) -> End {
+    let why = format!("no voter answered after the join of {}", claim.node);
+    if view.was_interrupted_since(claim.at) {
+        return End::NotApplicable(format!("{why}, while the workflow had members down"));
+    }
+    // an unchanged list is only published once a second
+    let last_sample = view.nodes.keys().filter_map(|node| view.last(node)).map(|sample| sample.seen).max();
+    if !claim.joined && last_sample.is_some_and(|seen| seen.since(claim.at) < view.extended(WITHIN)) {
+        return End::NotApplicable(format!("the case ended right after the join of {} had failed", claim.node));
+    }
+    End::Inconclusive(why)
+}
+
 fn joined(claim: &Claim, view: &View) -> Look {
     let node = view.nodes.get(&claim.node);
     let own = node.and_then(|node| view.fresh(node.status.as_ref())).filter(|status| !status.value.learner);
-    let entry = view.latest().and_then(|list| Some((list, list.value.iter().find(|member| member.name == claim.node)?)));
+    // the member has the name that kubeadm was given, which need not be the container's
+    let is_its = |member: &&Member| {
+        let answers_there = node.and_then(|node| node.status.as_ref()).is_some_and(|status| status.value.id == member.id);
+        member.started() && (answers_there || member.name == claim.node || view.node_of(member) == Some(&claim.node))
+    };
+    let entry = view.latest().and_then(|list| Some((list, list.value.iter().find(is_its)?)));
     match (own, entry) {
         (Some(own), Some((list, member))) if !member.learner && member.id == own.value.id => {
             Look::True(format!("{} joined, and is a voter that serves", claim.node), vec![claim.seq, list.seq, own.seq])
         }
+        // without the node's agent, nobody can tell
+        _ if view.lost(&claim.node).is_some() => Look::NotYet,
         (own, entry) if view.now.since(claim.at) >= view.extended(WITHIN) => {
             let listed = match entry {
-                None => "no list contains a member with that name",
-                Some((_, member)) if member.learner => "the list has a learner with that name",
-                Some(_) => "the list has a voter with that name",
+                None => "no list contains a started member of that node",
+                Some((_, member)) if member.learner => "the list has it as a learner",
+                Some(_) => "the list has it as a voter",
             };
             let serves = if own.is_some() { "its member answers as a voter" } else { "its member does not answer as a voter" };
             let saw =
@@ -176,7 +195,7 @@ mod tests {
         assert_eq!(dead.clone().judged(ONE).0, Verdict::Inconclusive, "it may come yet");
         let (verdict, saw) = dead.wait(10_100).looks(1, &[1, 2]).judged(ONE);
         assert_eq!(verdict, Verdict::Fail);
-        assert!(saw.ends_with("the list has a voter with that name, and its member does not answer as a voter"), "{saw}");
+        assert!(saw.ends_with("the list has it as a voter, and its member does not answer as a voter"), "{saw}");
     }
 
     #[test]
@@ -191,7 +210,7 @@ mod tests {
             assert_eq!(tale.judged(ONE), (Verdict::Pass, format!("cp-2 failed to join, and left {what}")));
         }
         assert_eq!(failed(joining()).nameless_voter(1, 2).judged(ONE).0, Verdict::Fail);
-        assert_eq!(failed(joining()).judged(ONE).0, Verdict::Inconclusive, "nobody looked since");
+        assert_eq!(failed(joining()).judged(ONE).0, Verdict::NotApplicable, "the case ends at once");
         let nobody = EventFixture::new(2).kubeadm(1, "init").looks(1, &[1]).judged(ONE);
         assert_eq!(nobody, (Verdict::NotApplicable, "nobody joined".into()));
     }

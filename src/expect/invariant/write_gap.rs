@@ -12,7 +12,7 @@ pub(super) const ABOUT: About = About {
     wanted: "with a quorum, a write is acknowledged at least every 5s; every 10s while the second voter joins",
     evidence: "calls of joinder's own clients, and the members' statuses",
     tolerance: "counted from the latest of: the first write that waits, the last acknowledgement, 5 s after a member was away, a reset or a fault",
-    unseen: "no client's write was acknowledged",
+    inconclusive: "the clients ran, and no write was acknowledged",
     origin: "with two voters instead of one, every write needs both",
     ..About::USUAL
 };
@@ -49,9 +49,13 @@ impl Rule for WriteGap {
         if call.op == Op::Write { self.call(call, entry.seq, view) } else { None }
     }
 
-    fn end(&self, _: &View) -> End {
+    fn end(&self, view: &View) -> End {
         if self.acknowledged == 0 {
-            return End::Unseen("no client's write was acknowledged".into());
+            return if view.setup.has_load {
+                view.without_answers("no client's write was acknowledged")
+            } else {
+                End::NotApplicable("`load` is off".into())
+            };
         }
         let (longest, evidence) = &self.longest;
         End::Held(Shown::new(format!("{} writes, at most {} between two", self.acknowledged, human(*longest)), evidence.clone()))
@@ -133,7 +137,7 @@ mod tests {
             lost = lost.wait(1_000).looks(1, &[1, 2, 3]).writes(1, 1_000, false);
         }
         assert_eq!(lost.judged(ONE).0, Verdict::Pass);
-        assert_eq!(EventFixture::of_three().judged(ONE).0, Verdict::Inconclusive);
+        assert_eq!(EventFixture::of_three().initialized().judged(ONE).0, Verdict::Inconclusive);
     }
 
     #[test]

@@ -13,7 +13,7 @@ const SCRIPTS: Scripts = Scripts {
     inject: r#"set -eu
 dir=/var/lib/etcd
 [ -z "$(ls -A "$dir" 2>/dev/null)" ] || { echo "etcd has its data already, on the disk that all nodes share"; exit 3; }
-mkdir -p "$dir"
+mkdir -p -m 700 "$dir"
 mount -t tmpfs -o size=16m,mode=0700 joinder-full "$dir" 2>&1"#,
     // `$1`: when it was injected; older lines may be from an earlier fault
     prove: r#"cat /var/log/pods/kube-system_etcd-*/etcd/*.log | awk -v since="$1" '$1 > since' | grep -q 'no space left on device' &&

@@ -115,6 +115,7 @@ impl ActionContext {
             cluster: Some(cluster.clone()),
             management: None,
             observer: None,
+            inspects_nodes: false,
             faults: Faults::default(),
             kubeadm_overrides: options.kubeadm_overrides.clone(),
         };

@@ -136,7 +136,7 @@ fn measured() -> Script {
         script.now()
     };
     let began = fault(FaultMoment::Armed);
-    fault(FaultMoment::Done { by: "a call".into(), began, down: vec![name(2)], lasts: true });
+    fault(FaultMoment::Done { by: "a call".into(), began, down: vec![name(2)], lasts: true, interrupts: true });
     fault(FaultMoment::Injected { proof: "12 packets dropped".into() });
     fault(FaultMoment::Healed);
     for (method, answered, disturbed) in [("MemberAdd", Some(9), None), ("MemberAdd", Some(0), None), ("MemberPromote", None, Some("x"))] {

@@ -73,8 +73,8 @@ pub(super) fn view_with_scale(run: &State, case: &Case, scale: Scale) -> Value {
         "passed": passed,
         "invariants": invariants(case, scale),
         "invariants_sum": invariants_sum(case),
-        // the table is folded unless one is broken
-        "invariants_held": case.invariants(Verdict::Fail).next().is_none(),
+        // the table is folded unless one is broken or inconclusive
+        "invariants_held": case.invariants.iter().all(|seen| seen.judgement.verdict < Verdict::Inconclusive),
         "timeline": timeline(run, case, scale),
         "calls": calls(&run.cluster, case),
         "plots": plots(&run.cluster, case, scale),
@@ -135,7 +135,13 @@ pub(super) fn ending(case: &Case) -> Ending {
             ("inconclusive", "Stopped", format!("Stopped before the end of: {undone}. The rest of the run is unknown."))
         }
         CaseEnd::Inconclusive => {
-            ("inconclusive", "Inconclusive", format!("Nothing failed, but {inconclusive} of {all} expectations are inconclusive."))
+            let invariants: Vec<&str> = case.invariants(Verdict::Inconclusive).map(|seen| seen.judgement.name.as_str()).collect();
+            let sentence = if inconclusive == 0 && !invariants.is_empty() {
+                format!("Nothing failed, but invariants are inconclusive: {}.", invariants.join(", "))
+            } else {
+                format!("Nothing failed, but {inconclusive} of {all} expectations are inconclusive.")
+            };
+            ("inconclusive", "Inconclusive", sentence)
         }
         CaseEnd::Left => (
             "fail",
@@ -233,26 +239,25 @@ fn finding(task: &Task, seen: &Seen, scale: Scale) -> Value {
     shown(&task.plan.name, seen, words, scale)
 }
 
-/// `12 held, 1 broken, 2 not seen, 1 not applicable`.
+/// `12 held, 1 broken, 2 inconclusive, 1 not applicable`.
 fn invariants_sum(case: &Case) -> String {
     let words = [
         (Verdict::Pass, "held"),
         (Verdict::Fail, "broken"),
         (Verdict::Known, "known"),
-        (Verdict::Inconclusive, "not seen"),
+        (Verdict::Inconclusive, "inconclusive"),
         (Verdict::NotApplicable, "not applicable"),
     ];
     tone::counted(&words.map(|(verdict, word)| (case.invariants(verdict).count(), word)))
 }
 
-/// Invariants, worst first. One that could not be observed does not make the run doubtful.
+/// Invariants, worst first.
 fn invariants(case: &Case, scale: Scale) -> Vec<Value> {
     let words = |verdict| match verdict {
-        Verdict::Inconclusive => ("inconclusive", "NOT SEEN"),
         Verdict::NotApplicable => ("known", "NOT APPLICABLE"),
         _ => (tone::class(verdict), tone::verdict(verdict).1),
     };
-    let order = [Verdict::Fail, Verdict::Known, Verdict::Pass, Verdict::Inconclusive, Verdict::NotApplicable];
+    let order = [Verdict::Fail, Verdict::Inconclusive, Verdict::Known, Verdict::Pass, Verdict::NotApplicable];
     let sorted = order.into_iter().flat_map(|verdict| case.invariants(verdict));
     sorted.map(|seen| shown(INVARIANTS, seen, words(seen.judgement.verdict), scale)).collect()
 }

@@ -167,5 +167,10 @@ pub(super) fn known_bad(all: &[KnownBad], tasks: &[Task], findings: &mut Finding
             let what = format!("no node joins in `{}`, so no failed join can leave anything", task.step.key());
             findings.wrong_with(&path.key("residue"), what, "name a task with `join` or `scale`");
         }
+        let expected: Vec<&str> = task.expect.each().map(|(key, _)| key).collect();
+        for (index, key) in known.fails.also.iter().enumerate().filter(|(_, key)| !expected.contains(&key.as_str())) {
+            let help = if expected.is_empty() { "remove `also`".to_owned() } else { meant(key, &expected, "its expectations") };
+            findings.wrong_with(&path.key("also").index(index), format!("task {:?} has no expectation `{key}`", task.name), help);
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use super::{Step, Task};
 use crate::cluster::Topology;
 use crate::event::TaskPlan;
-use crate::expect::{Invariants, KnownBad};
+use crate::expect::{CaseSetup, Invariants, KnownBad};
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::step::Order;
 use crate::workflow::{ClusterSpec, Load, Timeouts};
@@ -68,6 +68,18 @@ impl Plan {
     /// Does any task create nodes?
     pub fn makes_nodes(&self) -> bool {
         self.tasks.iter().any(|task| matches!(task.step, Step::Create(_) | Step::Init(_) | Step::Capi(_)))
+    }
+
+    /// What the invariants need to know about the case.
+    pub fn setup(&self) -> CaseSetup {
+        // a plan only exists if its documents can be read
+        let kubeadm = KubeadmOverrides::of(self.cluster.kubeadm.as_deref()).unwrap_or_default();
+        CaseSetup {
+            max_learners: self.topology.max_learners(),
+            has_load: !self.load.off,
+            has_external_etcd: kubeadm.cluster_setting("/etcd/external").is_some(),
+            adds_learners: kubeadm.cluster_setting("/featureGates/EtcdLearnerMode").is_none_or(|on| *on != false),
+        }
     }
 
     /// Is anything random, without a seed in the file?

@@ -97,12 +97,13 @@ impl Joiner {
         Ok(document)
     }
 
-    /// Publishes the successful join, and adds a control plane to the load balancer.
+    /// Publishes the successful join, adds a control plane to the load balancer, and inspects it.
     pub(super) async fn joined(&self, node: &Node, began: Stamp) -> Result<()> {
         let commands = &self.commands;
         commands.kubeadm.events.worked(Work::Join, &node.name, began);
         if node.role == Role::ControlPlane {
             self.cluster.admit(node, &commands.patience()).await?;
+            commands.inspect(&self.cluster, node, Work::Join, began).await;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use joinder::agent::MemberChange;
-use joinder::event::{EtcdSample, Member, MemberId, MemberStatus};
+use joinder::event::{EtcdSample, Member, MemberId, MemberStatus, Notice};
 use joinder::sys::clock::Stamp;
 use serde_json::json;
 
@@ -74,6 +74,13 @@ impl Kubernetes {
 
     fn name_of<'a>(&'a self, node: &'a str) -> &'a str {
         self.renamed.get(node).map_or(node, |(name, _)| name)
+    }
+
+    /// What etcd's manifest says on a node whose learner has just been added.
+    pub(super) fn initial_cluster(&self, node: &str) -> Option<Notice> {
+        self.members.get(node).filter(|member| member.learner && !member.started())?;
+        let entries = self.members.iter().map(|(node, member)| format!("{}={}", self.name_of(node), member.peer_urls[0])).collect();
+        Some(Notice::InitialCluster { entries, name: Some(self.name_of(node).to_owned()) })
     }
 
     /// A node's etcd begins; the first one of an etcd alone founds it with those that are named.

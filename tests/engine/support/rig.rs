@@ -154,6 +154,8 @@ impl Ran {
 pub(crate) struct Rig {
     pub(crate) engine: FakeEngine,
     pub(crate) nodes: Nodes,
+    /// Whether the node image is the user's own build.
+    pub(crate) has_own_image: bool,
 }
 
 impl Rig {
@@ -166,7 +168,7 @@ impl Rig {
         let nodes = Nodes::default();
         let engine = FakeEngine::new(Arc::new(nodes.clone()));
         engine.add_image("node", Labels::new(), files(version));
-        Self { engine, nodes }
+        Self { engine, nodes, has_own_image: false }
     }
 
     /// With one more file in each node.
@@ -194,6 +196,7 @@ impl Rig {
             topology: plan.topology.clone(),
             images: Images {
                 node: "node".into(),
+                is_own: self.has_own_image,
                 kubernetes: None,
                 etcd: Some("3.6.16".into()),
                 others: plan
@@ -220,6 +223,7 @@ impl Rig {
             cluster: None,
             management: None,
             observer: None,
+            inspects_nodes: false,
             faults: Faults::default(),
             kubeadm_overrides: KubeadmOverrides::of(plan.cluster.kubeadm.as_deref()).expect("checked"),
         };

@@ -1,6 +1,7 @@
 //! The agent of each node, played: it speaks the real protocol.
 
 mod faults;
+mod inspection;
 mod kubeadm;
 
 use std::collections::{BTreeMap, HashMap};
@@ -328,6 +329,8 @@ impl One {
                 }
                 CallResult::Done
             }
+            Call::Inspect { options } => CallResult::Inspected { inspection: inspection::inspect(&options) },
+            Call::Reach { urls, .. } => CallResult::Reached { neighbour: inspection::reach(&urls) },
             Call::Load { load } => self.load(&load).await,
             Call::Kept { node, prefix, .. } => {
                 match self.nodes.cluster(&self.node, |k| k.store(&self.node).map(|s| s.kept(&node, &prefix))) {
@@ -358,10 +361,16 @@ impl One {
         }
     }
 
-    /// Tells when its Node object is there, which is Ready at once; the real agent asks more often than it measures, too.
+    /// Tells when etcd's manifest is written, and when its Node object is there, which is Ready at once; the real agent asks more often than it measures, too.
     async fn meter(&self, every: Duration) -> CallResult {
         let mut told = false;
+        let mut has_manifest = false;
         loop {
+            let manifest = self.nodes.cluster(&self.node, |k| k.initial_cluster(&self.node));
+            if let (false, Some(notice)) = (std::mem::replace(&mut has_manifest, manifest.is_some()), manifest) {
+                self.say(CallResult::Noticed { seen: Stamp::now(), notice });
+            }
+
             let registered = self.nodes.cluster(&self.node, |k| k.is_registered(&self.node));
             if registered && !told {
                 self.say(CallResult::Noticed { seen: Stamp::now(), notice: Notice::NodeReady });

@@ -3,13 +3,16 @@
 //! The run is `workflows/join/parallel.yaml`, without what no invariant hears. Calls of clients and of kubeadm are put in: it had neither
 //! a load nor a proxy.
 
+mod inspections;
+mod joined_node;
+
 use std::path::Path;
 use std::time::Duration;
 
 use joinder::event::{
     CallEnd, ClientCall, Entry, EtcdCall, EtcdSample, Event, MemberId, Moment, Notice, Op, Outcome, State, Verdict, Work,
 };
-use joinder::expect::{About, Invariance, Invariant, Invariants};
+use joinder::expect::{About, CaseSetup, Invariance, Invariant, Invariants};
 use joinder::sys::clock::Stamp;
 
 const FIRST: &str = "joinder-control-plane-1";
@@ -148,7 +151,7 @@ fn spoil(one: Invariant, told: &mut Vec<Entry>) {
         ),
         Invariant::InitialCluster => {
             let joins = |t: &mut Entry| {
-                let Event::Noticed { notice: Notice::InitialCluster { entries }, .. } = &mut t.event else { return false };
+                let Event::Noticed { notice: Notice::InitialCluster { entries, .. }, .. } = &mut t.event else { return false };
                 let joins = entries.len() > 1;
                 entries.retain(|entry| !joins || !entry.starts_with(FIRST));
                 joins
@@ -177,17 +180,54 @@ fn spoil(one: Invariant, told: &mut Vec<Entry>) {
                 told.iter_mut().find_map(|t| if let Event::Etcd { sample, .. } = &mut t.event { sample.status.as_mut() } else { None });
             status.expect("a status").errors.push("memberID:1 alarm:CORRUPT ".into());
         }
-        Invariant::StableLeader => {
-            // another term with each look, which is more often than there are joins
-            let at = last_promotion(told);
-            let statuses = told[at..]
-                .iter_mut()
-                .filter_map(|t| if let Event::Etcd { sample, .. } = &mut t.event { sample.status.as_mut() } else { None });
-            for (status, term) in statuses.zip(3..) {
-                status.term = term;
-            }
+        Invariant::LearnerFirst => added_as_voter(told),
+        Invariant::Promoted => never_promoted(told),
+        Invariant::SameManifests
+        | Invariant::SameKubelet
+        | Invariant::SameKubeconfigs
+        | Invariant::SameCertificates
+        | Invariant::SameFiles
+        | Invariant::SameLabels
+        | Invariant::EtcdAuth
+        | Invariant::EtcdOnDisk
+        | Invariant::Reachable
+        | Invariant::ServesWrites => {
+            let (.., change) = joined_node::FLAWS.iter().find(|(invariant, ..)| *invariant == one).expect("a flaw");
+            change(inspections::inspection(told, JOINER));
+        }
+        Invariant::StableLeader => many_terms(told),
+    }
+}
+
+/// Another term with each sample, which is more often than there are joins.
+fn many_terms(entries: &mut [Entry]) {
+    let at = last_promotion(entries);
+    let statuses =
+        entries[at..].iter_mut().filter_map(|t| if let Event::Etcd { sample, .. } = &mut t.event { sample.status.as_mut() } else { None });
+    for (status, term) in statuses.zip(3..) {
+        status.term = term;
+    }
+}
+
+fn added_as_voter(entries: &mut [Entry]) {
+    for entry in entries {
+        if let Event::Member { moment: moment @ Moment::Announced, .. } = &mut entry.event {
+            *moment = Moment::Founded;
         }
     }
+}
+
+/// No learner is ever promoted, although each has the leader's index.
+fn never_promoted(entries: &mut Vec<Entry>) {
+    entries.retain(|entry| !matches!(entry.event, Event::Member { moment: Moment::Promoted, .. }));
+    looks(
+        entries,
+        |_| true,
+        |node, sample| {
+            sample.members.iter_mut().flatten().for_each(|member| member.learner = member.name != FIRST);
+            sample.status.iter_mut().for_each(|status| (status.learner, status.index) = (node != FIRST, 100));
+        },
+    );
 }
 
 /// What the ends of tasks, of kubeadm and of cleanup say.
@@ -206,7 +246,7 @@ fn ends(one: Invariant, told: &mut [Entry]) {
 }
 
 fn judged(which: &Invariants, told: &[Entry]) -> Vec<joinder::event::Judgement> {
-    let mut all = Invariance::new(which, 1);
+    let mut all = Invariance::new(which, CaseSetup::default());
     let mut state = State::default();
     let mut judgements = Vec::new();
     for told in told {
@@ -214,7 +254,7 @@ fn judged(which: &Invariants, told: &[Entry]) -> Vec<joinder::event::Judgement> 
         judgements.extend(all.apply(told, &state.cluster));
     }
     judgements.extend(all.end(&state.cluster));
-    judgements.into_iter().map(|(_, judgement)| judgement).collect()
+    judgements.into_iter().map(|verdict| verdict.judgement).collect()
 }
 
 #[test]
@@ -247,9 +287,9 @@ fn the_documentation_has_what_each_invariant_says_of_itself() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/invariants.md");
     let text = std::fs::read_to_string(&path).expect("read");
     let row = |one: Invariant| {
-        let About { title, wanted, evidence, tolerance, unseen, origin, .. } = one.about();
+        let About { title, wanted, evidence, tolerance, inconclusive, origin, .. } = one.about();
         let title = title.replace(one.as_str(), &format!("`{}`", one.as_str()));
-        format!("| {title} | {wanted} | {evidence} | {tolerance} | {unseen} | {origin} |\n")
+        format!("| {title} | {wanted} | {evidence} | {tolerance} | {inconclusive} | {origin} |\n")
     };
     let table = Invariant::ALL.map(row).concat();
     let begin = text.find("|---|").and_then(|at| Some(at + text[at..].find('\n')? + 1)).expect("a table");
@@ -265,7 +305,7 @@ fn the_documentation_has_what_each_invariant_says_of_itself() {
 #[test]
 fn a_long_run_is_heard_in_no_time() {
     let told = recorded();
-    let mut all = Invariance::new(&Invariants::default(), 1);
+    let mut all = Invariance::new(&Invariants::default(), CaseSetup::default());
     let mut state = State::default();
     let began = Stamp::now();
     let mut heard = 0_u32;

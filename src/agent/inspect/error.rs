@@ -1,0 +1,47 @@
+//! Why a part of an inspection failed.
+
+use std::io;
+use std::path::PathBuf;
+
+use thiserror::Error;
+
+use crate::agent::etcd::EtcdError;
+use crate::event::NotCollected;
+
+/// Why something could not be read or tried.
+#[derive(Debug, Error)]
+pub(in crate::agent) enum InspectError {
+    #[error("cannot read {path}: {source}")]
+    Read { path: PathBuf, source: io::Error },
+    #[error("not valid YAML: {0}")]
+    Yaml(#[from] serde_saphyr::Error),
+    #[error("not valid JSON: {0}")]
+    Json(#[from] serde_json::Error),
+    #[error("not a valid certificate or key: {0}")]
+    Pem(String),
+    #[error("{0} is missing")]
+    Missing(String),
+    #[error("{path} was answered with status {status}: {message}")]
+    Status { path: String, status: u16, message: String },
+    #[error("{0}")]
+    NoAnswer(String),
+    #[error("cannot read etcd's process: {0}")]
+    Process(#[from] procfs::ProcError),
+    #[error(transparent)]
+    Etcd(#[from] EtcdError),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+impl InspectError {
+    /// For `map_err` after reading this file.
+    pub(super) fn reading(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
+        move |source| Self::Read { path: path.into(), source }
+    }
+}
+
+impl From<InspectError> for NotCollected {
+    fn from(error: InspectError) -> Self {
+        Self::because(error)
+    }
+}

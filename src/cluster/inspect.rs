@@ -1,0 +1,112 @@
+//! Inspects a control plane after kubeadm has set it up, and publishes what it finds. The invariants judge it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::node::{Node, Role, path};
+use super::running::Cluster;
+use crate::agent::{Call, CallResult, InspectOptions};
+use crate::event::inspection::{AdvertisedUrl, Neighbour};
+use crate::event::{Bus, Collected, Event, Inspection, NotCollected, Work};
+use crate::sys::clock::Stamp;
+use crate::sys::stop::Stop;
+
+/// For how long a node repeats what gets no answer: an election, or the promotion of another node, is over by then.
+const RETRY_TIME: Duration = Duration::from_secs(10);
+/// Timeout of the answer of an agent.
+const AGENT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A control plane on which kubeadm has just succeeded.
+#[derive(Clone, Copy)]
+pub struct NewControlPlane<'a> {
+    /// Its cluster.
+    pub cluster: &'a Cluster,
+    /// The node.
+    pub node: &'a Node,
+    /// What kubeadm has done: `init` or `join`.
+    pub work: Work,
+    /// When that began.
+    pub began: Stamp,
+    /// Whether the node has an etcd member.
+    pub has_member: bool,
+}
+
+impl NewControlPlane<'_> {
+    /// Inspects the node and publishes the result, also if the inspection failed. Publishes nothing if it is stopped.
+    pub async fn inspect(&self, events: &Bus, stop: &Stop) {
+        let began = Stamp::now();
+        let inspection = tokio::select! {
+            () = stop.soft.cancelled() => return,
+            inspection = self.collect(events) => inspection,
+        };
+        events.publish(Event::Inspected { node: self.node.name.clone(), after: self.work, began, inspection });
+    }
+
+    async fn collect(&self, events: &Bus) -> Collected<Box<Inspection>> {
+        // a fault may last until the step ends, so waiting would only delay that
+        let is_interrupted = events.state(|state| state.cluster.was_interrupted_since(Stamp::now()));
+        let retry_for = if is_interrupted { Duration::ZERO } else { RETRY_TIME };
+        let options = InspectOptions {
+            host_name: self.node.name.clone(),
+            address: self.node.address,
+            config: path::KUBEADM_CONFIG.to_owned(),
+            since: self.began.wall,
+            etcd: self.has_member.then(|| self.node.etcd()),
+            probes: self.work == Work::Join,
+            retry_for,
+        };
+        let CallResult::Inspected { mut inspection } = ask(self.node, Call::Inspect { options }).await? else {
+            return Err(unexpected_reply(self.node));
+        };
+
+        if let Some(probes) = &mut inspection.probes {
+            let urls = probes.advertised.clone().unwrap_or_default();
+            probes.neighbours = self.ask_neighbours(&urls, retry_for, events).await;
+        }
+        Ok(inspection)
+    }
+
+    async fn ask_neighbours(
+        &self,
+        urls: &BTreeSet<AdvertisedUrl>,
+        retry_for: Duration,
+        events: &Bus,
+    ) -> BTreeMap<String, Collected<Neighbour>> {
+        let mut asked = Vec::new();
+        for other in self.neighbours(events).await {
+            asked.push(async move { (other.name.clone(), reach_from(other, urls, retry_for).await) });
+        }
+        join_all(asked).await.into_iter().collect()
+    }
+
+    /// The other control planes that work: those whose members answer as voters, or with an external etcd those whose API servers are ready.
+    async fn neighbours(&self, events: &Bus) -> Vec<&Node> {
+        let answering = events.state(|state| state.cluster.answering());
+        let mut neighbours = Vec::new();
+        for other in &self.cluster.nodes {
+            if other.role != Role::ControlPlane || other.name == self.node.name {
+                continue;
+            }
+            let works = if self.has_member { answering.contains(&other.name) } else { self.cluster.api_server(other).await.is_ok() };
+            neighbours.extend(works.then_some(other.as_ref()));
+        }
+        neighbours
+    }
+}
+
+async fn reach_from(node: &Node, urls: &BTreeSet<AdvertisedUrl>, retry_for: Duration) -> Collected<Neighbour> {
+    match ask(node, Call::Reach { urls: urls.clone(), etcd: node.etcd(), retry_for }).await? {
+        CallResult::Reached { neighbour } => Ok(neighbour),
+        _ => Err(unexpected_reply(node)),
+    }
+}
+
+async fn ask(node: &Node, call: Call) -> Collected<CallResult> {
+    node.agent().ask(call, AGENT_TIMEOUT).await.map_err(NotCollected::because)
+}
+
+fn unexpected_reply(node: &Node) -> NotCollected {
+    NotCollected(format!("the agent of {} gave an unexpected reply", node.name))
+}

@@ -1,0 +1,56 @@
+//! What went wrong in a task, one thing at a time: a known bug excuses only what it names.
+
+use std::collections::BTreeSet;
+
+use super::Residues;
+use crate::event::{Judgement, StepFailure, Verdict};
+
+/// The part of a task that has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FailedPart {
+    /// The step.
+    Step,
+    /// The expectation with this key.
+    Expectation(&'static str),
+    /// A fault, which was not triggered, injected or healed.
+    Fault,
+}
+
+/// One thing that went wrong: the join of one node, one text in a log, one verdict.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Failure {
+    /// Where it went wrong.
+    pub part: FailedPart,
+    /// The node that it is about, if it is about one.
+    pub node: Option<String>,
+    /// The text in which `knownBad` looks for its `error`.
+    pub text: String,
+}
+
+impl Failure {
+    /// A failure of the step.
+    pub fn of_step(failure: &StepFailure) -> Self {
+        Self { part: FailedPart::Step, node: failure.node.clone(), text: failure.reason.clone() }
+    }
+
+    /// One failure for each of these verdicts that has failed.
+    pub fn of_verdicts(part: FailedPart, judgements: &[Judgement]) -> Vec<Self> {
+        let failed = judgements.iter().filter(|judgement| judgement.verdict == Verdict::Fail);
+        failed.map(|judgement| Self { part, node: None, text: format!("{}: {}", judgement.name, judgement.saw) }).collect()
+    }
+}
+
+/// What a task's expectations make of the events.
+#[derive(Clone, Debug, Default)]
+pub struct Assessment {
+    /// The verdicts.
+    pub judgements: Vec<Judgement>,
+    /// What the failed verdicts consist of.
+    pub failures: Vec<Failure>,
+    /// The nodes whose joins have failed as `joins` expects.
+    pub failed_as_expected: BTreeSet<String>,
+    /// What failed joins have left in etcd.
+    pub residues: Residues,
+    /// The nodes on which kubeadm ran during the task.
+    pub kubeadm_nodes: BTreeSet<String>,
+}

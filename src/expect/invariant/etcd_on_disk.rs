@@ -1,0 +1,51 @@
+//! The etcd of a control plane that has joined keeps its data on the node's disk.
+
+use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use crate::event::inspection::StoredFile;
+
+pub(super) const ABOUT: About = About {
+    title: "etcd-on-disk",
+    wanted: "a joined control plane's etcd keeps its data on the node's disk",
+    evidence: "the database and the log that the process has open, followed through the mounts of its container to the node",
+    tolerance: "memory, if the first control plane uses that too",
+    inconclusive: "etcd's files could not be found",
+    origin: "a member that loses its data with its container cannot start again",
+    needs_inspection: true,
+    ..About::USUAL
+};
+
+/// What is below these folders is removed with its pod or container.
+const REMOVED_WITH_POD: [&str; 3] = ["/var/lib/kubelet/pods/", "/var/lib/containerd/", "/run/containerd/"];
+const IN_MEMORY: [&str; 2] = ["tmpfs", "ramfs"];
+
+pub(super) type EtcdOnDisk = AfterJoin<DataOnDisk>;
+
+pub(super) struct DataOnDisk;
+
+impl JoinCheck for DataOnDisk {
+    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+        join.require_member()?;
+        let mut flaws = Vec::new();
+        for file in join.inspection.etcd_storage.as_ref()? {
+            let place = match &file.on_node {
+                None => "inside its container".to_owned(),
+                Some(path) if REMOVED_WITH_POD.iter().any(|folder| path.starts_with(folder)) => {
+                    format!("in {path}, which is removed with its pod")
+                }
+                Some(path) if is_in_memory(file) && !is_configured_for_memory(join)? => format!("in {path}, which is in memory"),
+                Some(_) => continue,
+            };
+            flaws.push(format!("etcd keeps {} {place}", file.path));
+        }
+        Ok(flaws)
+    }
+}
+
+fn is_in_memory(file: &StoredFile) -> bool {
+    IN_MEMORY.contains(&file.file_system.as_str())
+}
+
+/// Test clusters often put `dataDir` on a tmpfs, to be faster.
+fn is_configured_for_memory(join: &InspectedJoin<'_>) -> Result<bool, Unjudged> {
+    Ok(join.comparison()?.first.etcd_storage.as_ref()?.iter().all(is_in_memory))
+}

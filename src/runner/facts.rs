@@ -1,0 +1,79 @@
+//! Everything that the result of a case depends on. A live run collects it as it goes, and a replay from the events.
+
+use crate::event::{Judgement, Outcome, StepFailure};
+use crate::expect::{Assessment, Build, Builds, InvariantVerdict};
+
+/// What has happened in a case so far.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CaseFacts {
+    /// The tasks that ran, in the order of their ends. Those of a group come before the group.
+    pub(super) tasks: Vec<TaskFacts>,
+    /// Verdicts on faults that no task has healed, each with the index of the task that injected it.
+    pub(super) standing_faults: Vec<(usize, Judgement)>,
+    /// The first invariant that was reported as violated while the tasks ran.
+    pub(super) first_violation: Option<String>,
+    /// The verdicts on invariants that have waited for the end of the case.
+    pub(super) invariants: Vec<InvariantVerdict>,
+    /// How many tasks had ended when a signal was noticed.
+    pub(super) tasks_before_signal: Option<usize>,
+    /// Whether something could not be removed.
+    pub(super) left: bool,
+}
+
+/// What has happened in a task.
+#[derive(Clone, Debug)]
+pub(super) struct TaskFacts {
+    pub(super) index: usize,
+    pub(super) step: StepEnd,
+    pub(super) builds: Builds,
+    /// `None` if the task was stopped before its expectations were judged.
+    pub(super) assessment: Option<Assessment>,
+    /// The verdicts on its faults.
+    pub(super) faults: Vec<Judgement>,
+}
+
+impl TaskFacts {
+    /// The verdicts on its expectations and faults. A task that was stopped has none.
+    pub(super) fn judgements(&self) -> impl Iterator<Item = &Judgement> {
+        self.assessment.iter().flat_map(|assessment| assessment.judgements.iter().chain(&self.faults))
+    }
+}
+
+/// How a step ended.
+#[derive(Clone, Debug)]
+pub(super) struct StepEnd {
+    pub(super) outcome: Outcome,
+    /// What the reason of the outcome consists of.
+    pub(super) failures: Vec<StepFailure>,
+    /// How many nodes failed to join, if that is the only reason why the step failed.
+    pub(super) failed_joins: Option<usize>,
+}
+
+impl From<Outcome> for StepEnd {
+    fn from(outcome: Outcome) -> Self {
+        let failures = outcome.reason().map(|reason| StepFailure { node: None, reason }).into_iter().collect();
+        Self { outcome, failures, failed_joins: None }
+    }
+}
+
+/// Which programs are the user's own, and not those of a release.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct OwnPrograms {
+    pub(super) kubeadm: bool,
+    pub(super) etcd: bool,
+}
+
+impl OwnPrograms {
+    /// The builds in nodes that have these versions.
+    pub(super) fn builds(self, kubernetes: Option<&str>, etcd: Option<&str>) -> Builds {
+        Builds { kubeadm: build(self.kubeadm && kubernetes.is_some(), kubernetes), etcd: build(self.etcd, etcd) }
+    }
+}
+
+fn build(is_own: bool, version: Option<&str>) -> Build {
+    match version {
+        _ if is_own => Build::Own,
+        Some(version) => Build::Release(version.to_owned()),
+        None => Build::Unknown,
+    }
+}

@@ -1,0 +1,56 @@
+//! Reaches into the inspections of the recorded run, so that a test can change them.
+
+use joinder::event::inspection::{Certificate, Content, File, Kubeconfig, Probes};
+use joinder::event::{Entry, Event, Inspection};
+use serde_json::Value;
+
+pub(crate) fn inspection<'a>(entries: &'a mut [Entry], wanted: &str) -> &'a mut Inspection {
+    let found = entries.iter_mut().find_map(|entry| match &mut entry.event {
+        Event::Inspected { node, inspection, .. } if node == wanted => inspection.as_mut().ok(),
+        _ => None,
+    });
+    found.expect("an inspection")
+}
+
+/// The file with this path below one of kubeadm's folders.
+pub(crate) fn file<'a>(node: &'a mut Inspection, name: &str) -> &'a mut File {
+    let paths = ["/var/lib", "/var/lib/kubelet", "/etc/kubernetes", "/etc/kubernetes/pki", "/etc/kubernetes/manifests"];
+    let path = paths.map(|folder| format!("{folder}/{name}")).into_iter().find(|path| node.files.contains_key(path));
+    node.files.get_mut(&path.unwrap_or_else(|| panic!("no {name}"))).expect("a file")
+}
+
+pub(crate) fn document<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Value {
+    let Content::Document(document) = &mut file(node, name).content else { panic!("{name} is no document") };
+    document
+}
+
+pub(crate) fn certificate<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Certificate {
+    let Content::Certificates(all) = &mut file(node, name).content else { panic!("{name} is no certificate") };
+    &mut all[0]
+}
+
+pub(crate) fn kubeconfig<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Kubeconfig {
+    let Content::Kubeconfig(kubeconfig) = &mut file(node, name).content else { panic!("{name} is no kubeconfig") };
+    kubeconfig
+}
+
+/// The container of a static pod.
+pub(crate) fn container<'a>(node: &'a mut Inspection, pod: &str) -> &'a mut Value {
+    &mut document(node, &format!("{pod}.yaml"))["spec"]["containers"][0]
+}
+
+/// Gives a static pod `--name=value` in the place of any earlier value; `--name` alone removes the flag.
+pub(crate) fn set_flag(node: &mut Inspection, pod: &str, flag: &str) {
+    let name = flag.split('=').next();
+    let command = container(node, pod)["command"].as_array_mut().expect("a command");
+    command.retain(|word| word.as_str().and_then(|word| word.split('=').next()) != name);
+    command.extend(flag.contains('=').then(|| flag.into()));
+}
+
+pub(crate) fn probes(node: &mut Inspection) -> &mut Probes {
+    node.probes.as_mut().expect("probes")
+}
+
+pub(crate) fn cluster_configuration(node: &mut Inspection) -> &mut Value {
+    node.inputs.cluster.as_mut().expect("a configuration")
+}
