@@ -1,0 +1,35 @@
+# yaml-language-server: $schema=../../schema/workflow.v2.json
+# fails: learner-first: is a voter before it has started
+# A script around kubeadm adds the member as a voter, as kubeadm did before it knew learners. The cluster of one loses its quorum.
+version: 2
+summary: A joining member votes from the start
+cluster:
+  kubernetes: v1.36.3
+  controlPlanes: 2
+  loadBalancer: false
+# follows from it
+invariants: {off: [truthful]}
+tasks:
+- name: init
+  timeout: 5m
+  init: {}
+- name: wrap kubeadm
+  exec:
+    nodes: cp2
+    script: |
+      install /dev/stdin /usr/local/bin/kubeadm <<'END'
+      #!/bin/bash -e
+      [ "$1" = join ] || exec /usr/bin/kubeadm "$@"
+      /usr/bin/kubeadm join phase control-plane-prepare all --config /kind/kubeadm.conf
+      first=$(sed -n 's|.*server: https://\(.*\):6443|\1|p' /etc/kubernetes/admin.conf)
+      cd /etc/kubernetes/pki/etcd
+      curl --silent --show-error --cacert ca.crt --cert healthcheck-client.crt --key healthcheck-client.key \
+        "https://$first:2379/v3/cluster/member/add" --data "{\"peerURLs\": [\"https://$(hostname -i):2380\"]}"
+      exec /usr/bin/kubeadm "$@" --ignore-preflight-errors all
+      END
+- name: join
+  timeout: 5m
+  join: {}
+- name: delete
+  force: true
+  delete: {}
