@@ -27,7 +27,7 @@ pub(super) fn parse_all(pem: &[u8], written: Timestamp) -> Result<Vec<Certificat
         let (_, certificate) = x509_parser::parse_x509_certificate(&der).map_err(invalid)?;
         all.push(describe(&certificate, written)?);
     }
-    if all.is_empty() { Err(invalid("there is none in the file")) } else { Ok(all) }
+    if all.is_empty() { Err(invalid("the file holds no certificate")) } else { Ok(all) }
 }
 
 /// The fingerprint of the public key that belongs to a private one; `None` if its algorithm is not known here.

@@ -11,7 +11,7 @@ use super::known::{remember, replace_known};
 use super::rules::{MASK, is_ordinary, is_secret_name};
 use super::text::{find_named_values, mask};
 
-/// A copy without secrets; `None` if there are none.
+/// A copy without secrets; `None` if it has no secret.
 pub fn masked<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
     let mut json = serde_json::to_value(data).ok()?;
     let secret_count = mask_selected(&mut json, &|_| true);

@@ -135,7 +135,7 @@ fn delimit_value(text: &str) -> Option<Range<usize>> {
     (!value.starts_with(char::is_whitespace)).then_some(start..start + value.len())
 }
 
-/// Stands for a secret, and is none: `$TOKEN`, `{{ .env.TOKEN }}`, `<token>`, a mask.
+/// A placeholder for a secret: `$TOKEN`, `{{ .env.TOKEN }}`, `<token>`, a mask.
 fn is_placeholder(value: &str) -> bool {
     value.starts_with(['$', '{', '<', '[', '*'])
 }
