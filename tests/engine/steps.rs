@@ -294,7 +294,7 @@ async fn files_go_in_and_out() {
     let folder = dir.path().join("folder");
     std::fs::create_dir(&folder).expect("made");
     let _bound = std::os::unix::net::UnixListener::bind(folder.join("socket")).expect("bound");
-    let ran = self::ran(&rig, vec![task("in", copy_in(&["cp1"], &folder))]).await;
+    let ran = self::ran(&Rig::new(), vec![task("in", copy_in(&["cp1"], &folder))]).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
     let warned = |e: &Event| matches!(e, Event::Warning { text } if text.ends_with("skipped folder/socket: neither a file nor a folder"));
     assert!(ran.events.iter().any(warned), "a copy without all is no secret");
