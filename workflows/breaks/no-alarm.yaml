@@ -12,8 +12,10 @@ tasks:
   timeout: 5m
   init: {}
   expect:
-    # kubeadm restarts the kubelet at its end, which would miss the change
     nodes: {ready: 1, within: 2m}
+# kubeadm restarts the kubelet at its end, which would miss the change. The node may be Ready from before that.
+- name: let the kubelet start
+  wait: {time: 20s}
 - name: less room
   timeout: 1m
   exec:
