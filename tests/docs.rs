@@ -30,7 +30,7 @@ use serde_json::Value;
 const REFERENCE: &str = "docs/workflows.md";
 /// Its pages that are made of the sources.
 const PAGES: [&str; 5] = [
-    "docs/invariants.md",
+    "docs/reference/invariants.md",
     "docs/reference/file.md",
     "docs/reference/steps.md",
     "docs/reference/expectations.md",
@@ -225,17 +225,20 @@ fn the_published_table_has_every_round_of_the_ledgers() {
     let ledgers: Vec<PathBuf> = named("-parallel.jsonl").chain(named("-two-clusters.jsonl")).collect();
     let merged = merge(&ledgers).expect("read");
     assert_eq!(merged.doubts, [""; 0]);
-    let (page, table) = ("docs/results/rounds/README.md", merged.table);
-    assert!(!table.is_empty() && read(page).contains(&table), "put this table into {page}, and update docs/parallel-joins.md:\n{table}");
+    let (page, table) = ("docs/reference/ledgers.md", merged.table);
+    assert!(
+        !table.is_empty() && read(page).contains(&table),
+        "put this table into {page}, and update docs/results/parallel-joins.md:\n{table}"
+    );
 
     // the same rows, without etcd and the times
-    let summary = read("docs/parallel-joins.md");
+    let summary = read("docs/results/parallel-joins.md");
     for row in table.lines().skip(2).take_while(|line| !line.is_empty()) {
         let cells: Vec<&str> = row.split(" | ").collect();
         let [case, version, _, conclusive, failed, bound, _, _, inconclusive] = cells[..] else { panic!("not a row of the table: {row}") };
         let nodes = if case.ends_with("five-parallel") { "four" } else { "two" };
         let row = format!("| {nodes} | {} | {conclusive} | {failed} | {bound} | {inconclusive}", version.trim_start_matches('v'));
-        assert!(summary.contains(&row), "docs/parallel-joins.md lacks this row:\n{row}");
+        assert!(summary.contains(&row), "docs/results/parallel-joins.md lacks this row:\n{row}");
     }
 }
 
@@ -372,7 +375,8 @@ fn workflows_run_every_command_of_the_guides_without_joinder() {
 #[test]
 fn pages_that_advise_a_reset_link_to_the_safe_way() {
     let is_advice = |page: &String| {
-        page.starts_with("docs/findings/") || ["docs/errors.md", "docs/faults.md", "docs/guides/recovery.md"].contains(&&**page)
+        page.starts_with("docs/findings/")
+            || ["docs/errors.md", "docs/reference/fault-injection.md", "docs/guides/recovery.md"].contains(&&**page)
     };
 
     for page in pages().into_iter().filter(is_advice) {

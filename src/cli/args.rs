@@ -32,7 +32,7 @@ pub(super) struct WorkflowArgs {
 
 #[derive(Debug, Args)]
 #[command(
-    after_help = "Works with any of joinder's clusters, even while another run uses it. On a terminal the view is updated in place; otherwise each change is printed. docs/watch.md describes the JSON.\n\nExamples:\n  joinder watch\n  joinder watch --name b --once\n  joinder watch -o json | jq -c '[.at, .leader, .slot.holder]'"
+    after_help = "Works with any of joinder's clusters, even while another run uses it. On a terminal the view is updated in place; otherwise each change is printed. docs/reference/watch.md describes the JSON.\n\nExamples:\n  joinder watch\n  joinder watch --name b --once\n  joinder watch -o json | jq -c '[.at, .leader, .slot.holder]'"
 )]
 pub(super) struct WatchArgs {
     #[command(flatten)]

@@ -94,7 +94,7 @@ pub(super) enum Command {
     Watch(WatchArgs),
     /// Check whether another control plane can join a cluster now
     #[command(
-        after_help = "Applies the rules of the running kubeadm and etcd versions; docs/watch.md lists them. Takes up to 8 s, because etcd requires connections between voters to be 5 s old.\n\nExit codes: 0 yes, 100 no, 102 inconclusive.\n\nExamples:\n  joinder advise\n  joinder advise --name b -o json"
+        after_help = "Applies the rules of the running kubeadm and etcd versions; docs/reference/watch.md lists them. Takes up to 8 s, because etcd requires connections between voters to be 5 s old.\n\nExit codes: 0 yes, 100 no, 102 inconclusive.\n\nExamples:\n  joinder advise\n  joinder advise --name b -o json"
     )]
     Advise {
         #[command(flatten)]

@@ -1,4 +1,4 @@
-//! Exit codes, as documented in `docs/exit-codes.md`.
+//! Exit codes, as documented in `docs/reference/exit-codes.md`.
 
 use std::error::Error;
 use std::io;
@@ -166,7 +166,7 @@ mod tests {
 
     #[test]
     fn the_page_lists_just_the_codes_that_there_are_in_their_order() {
-        let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/exit-codes.md")).expect("there");
+        let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/exit-codes.md")).expect("there");
         let listed: Vec<u8> = page.lines().filter_map(|line| line.strip_prefix("| ")?.split(' ').next()?.parse().ok()).collect();
         assert_eq!(listed, ALL.map(Exit::code));
         assert_eq!(Exit::Remote(7).code(), 7);

@@ -1,4 +1,4 @@
-//! The command line as text: grouped help, completions, man pages, and `docs/cli.md`.
+//! The command line as text: grouped help, completions, man pages, and `docs/reference/cli.md`.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -146,14 +146,17 @@ mod tests {
 
     #[test]
     fn docs_cli_md_is_up_to_date() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/cli.md");
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/cli.md");
         let wanted = markdown();
         if env::var("JOINDER_UPDATE").is_some() {
             std::fs::write(&path, &wanted).expect("written");
         }
         let there = std::fs::read_to_string(&path).unwrap_or_default();
         let differs = wanted.lines().zip(there.lines()).find(|(a, b)| a != b);
-        assert!(wanted == there, "docs/cli.md is not what the program says: JOINDER_UPDATE=1 cargo test --lib manual; first: {differs:?}");
+        assert!(
+            wanted == there,
+            "docs/reference/cli.md is not what the program says: JOINDER_UPDATE=1 cargo test --lib manual; first: {differs:?}"
+        );
     }
 
     /// Collects commands without subcommands, such as `run` and `get clusters`.

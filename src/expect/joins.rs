@@ -29,7 +29,7 @@ const DOC: &str = r"How the joins of the task end.
 - `ok`: all succeed.
 - a map from nodes to how they fail. All others succeed. `fails` is a part of kubeadm's error, or `it was killed` if a fault did that; `residue`
   (optional) is what the join leaves in etcd: `none`, `unnamed-learner`, `named-learner` or `voter`.
-- `oracle`: as joinder [predicts](../oracle.md) from the versions and from the state before the task. Only for joins in parallel or `serial`, without
+- `oracle`: as joinder [predicts](predictions.md) from the versions and from the state before the task. Only for joins in parallel or `serial`, without
   `inFlight`, `jitter` and faults of the task.
 
 If exactly the expected joins fail, the task passes. For tasks with `join` or `scale`. Inconclusive if no join, or not the expected one, was seen to

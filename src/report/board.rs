@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::frame::Size;
 use super::tone::{Tone, cut, fit, one_line, unless_empty, width};
 
-/// The state of a cluster. The fields are described in `docs/watch.md`.
+/// The state of a cluster. The fields are described in `docs/reference/watch.md`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Board {
     /// Time in UTC.
@@ -382,7 +382,7 @@ mod tests {
 
     #[test]
     fn every_field_is_described() {
-        let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/watch.md")).expect("there");
+        let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/watch.md")).expect("there");
         let mut board = board();
         board.strangers = vec![member("dead", "", true, 0)];
         let json = serde_json::to_value(&board).expect("JSON");
@@ -392,7 +392,7 @@ mod tests {
                 serde_json::Value::Object(all) => {
                     for (key, value) in all {
                         let component = COMPONENTS.iter().any(|(name, _)| *name == key);
-                        assert!(component || page.contains(&format!("`{key}`")), "docs/watch.md says nothing of {key}");
+                        assert!(component || page.contains(&format!("`{key}`")), "docs/reference/watch.md says nothing of {key}");
                         open.push(value);
                     }
                 }

@@ -27,7 +27,7 @@ const FORMAT: u32 = 1;
 /// Maximum length of a reason: enough for the whole errors of many kubeadm commands.
 const REASON: usize = 64_000;
 
-/// A round of a case. The keys are described in `docs/results/rounds/README.md`.
+/// A round of a case. The keys are described in `docs/reference/ledgers.md`.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Entry {
     format: u32,

@@ -60,7 +60,7 @@ pub(super) fn text(run: &State, artifacts: Option<&Result<PathBuf, String>>, col
     let code = match exit {
         0 if artifacts.is_some_and(Result::is_err) => "not counted as passed: its record is incomplete".to_owned(),
         0 if run.done.iter().any(|case| case.verdicts(Verdict::Known) > 0) => "exit code 0: only known failures".to_owned(),
-        // docs/exit-codes.md
+        // docs/reference/exit-codes.md
         130 => "stopped by SIGINT, exit code 130".to_owned(),
         143 => "stopped by SIGTERM, exit code 143".to_owned(),
         _ => format!("exit code {exit}"),

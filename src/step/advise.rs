@@ -23,7 +23,7 @@ const EVERY: Duration = Duration::from_millis(500);
 /// - {name: it may not, advise: {is: "no", because: quorum, within: 30s}}
 /// ```
 ///
-/// [watch.md](../watch.md#joinder-advise) lists the rules. Fails when the time is up, with the first and the last advice.
+/// [watch.md](watch.md#joinder-advise) lists the rules. Fails when the time is up, with the first and the last advice.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Advise {

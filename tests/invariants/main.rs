@@ -280,11 +280,11 @@ fn each_is_found_broken_when_just_that_is_changed() {
     }
 }
 
-/// The table of docs/invariants.md is made of what each invariant says of itself.
+/// The table of docs/reference/invariants.md is made of what each invariant says of itself.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "a test is told by its environment to write")]
 fn the_documentation_has_what_each_invariant_says_of_itself() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/invariants.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/invariants.md");
     let text = std::fs::read_to_string(&path).expect("read");
     let row = |one: Invariant| {
         let About { title, wanted, evidence, tolerance, inconclusive, origin, .. } = one.about();

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# What do parallel joins save when machines take minutes to arrive? The last three tasks of the group measure it (docs/results/late-machines.md).
+# What do parallel joins save when machines take minutes to arrive? The last three tasks of the group measure it (docs/results/parallel-joins.md).
 #   serial:   the next control plane is requested when the previous one has joined, as Cluster API does it
 #   up-front: all are requested at the beginning, and join one after the other
 #   parallel: all are requested at the beginning, and join at the same time

@@ -11,9 +11,9 @@ const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 
 /// Free memory fell by 2.5 GB while three control planes joined. The measurements for this and the values below are in
-/// docs/performance.md.
+/// docs/results/performance.md.
 const MEMORY_PER_NODE: u64 = 850 * MIB;
-/// A node's files take less than 10 MB (docs/performance.md), but etcd allocates two write-ahead log segments of 64 MB in advance
+/// A node's files take less than 10 MB (docs/results/performance.md), but etcd allocates two write-ahead log segments of 64 MB in advance
 /// (`SegmentSizeBytes` and its file pipeline), and logs and events need space too.
 const DISK_PER_NODE: u64 = 200 * MIB;
 /// A node's systemd, containerd, kubelet and pods used 24; the limit applies to all processes of root together.
@@ -221,8 +221,9 @@ fn capabilities(facts: &Facts) -> Check {
     if lacks.is_empty() {
         return check(Verdict::Ok, format!("the engine can grant the default set and {}", CAPABILITIES.join(", ")));
     }
-    check(Verdict::Fail, format!("the engine itself lacks {}", lacks.join(", ")))
-        .fix("start the engine with them; if it runs in a container, start that with `--cap-add` for each one (see docs/rights.md)")
+    check(Verdict::Fail, format!("the engine itself lacks {}", lacks.join(", "))).fix(
+        "start the engine with them; if it runs in a container, start that with `--cap-add` for each one (see docs/reference/platforms.md)",
+    )
 }
 
 fn kmsg(facts: &Facts) -> Check {

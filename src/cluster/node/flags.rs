@@ -5,7 +5,7 @@ use crate::agent;
 use crate::engine::ContainerSpec;
 use crate::engine::api::Host;
 
-/// Capabilities that not every engine grants by default. `docs/rights.md` lists what fails without each.
+/// Capabilities that not every engine grants by default. `docs/reference/platforms.md` lists what fails without each.
 pub const CAPABILITIES: &[&str] = &[
     // mount, unshare and remount: systemd, containerd and the entry point
     "SYS_ADMIN",

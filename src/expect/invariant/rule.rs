@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::event::upstream::etcd::MAX_LEARNERS;
 use crate::event::{ClusterState, Entry, EtcdSample, Event, Member, MemberId, Work};
 
-/// The description of an invariant. `docs/invariants.md` and the schema are generated from it.
+/// The description of an invariant. `docs/reference/invariants.md` and the schema are generated from it.
 #[derive(Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct About {
@@ -203,7 +203,7 @@ pub(super) trait Rule: Send {
 /// it.
 macro_rules! invariants {
     ($($file:ident::$rule:ident,)*) => {
-        /// An invariant. `docs/invariants.md` describes each.
+        /// An invariant. `docs/reference/invariants.md` describes each.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
         #[serde(rename_all = "kebab-case")]
         #[allow(missing_docs, reason = "each file says what its invariant is")]

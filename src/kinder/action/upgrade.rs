@@ -36,7 +36,7 @@ async fn check(node: &Node, version: &str) -> Result<()> {
         Some(there) if there == version => Ok(()),
         Some(there) => Err(ActionError::Not(format!("{}:{file} says {there}, and not {version}", node.name))),
         None => Err(ActionError::Not(format!(
-            "{} has no {file}, so it cannot be upgraded to {version}; docs/kinder.md lists the files that an upgrade needs",
+            "{} has no {file}, so it cannot be upgraded to {version}; docs/reference/kinder.md lists the files that an upgrade needs",
             node.name
         ))),
     }

@@ -1,4 +1,4 @@
-//! Compares the rows of `docs/oracle.md` with the predictions.
+//! Compares the rows of `docs/reference/predictions.md` with the predictions.
 
 use std::time::Duration;
 
@@ -64,8 +64,8 @@ const WAS: &[(&str, &str, &str)] = &[];
 
 #[test]
 fn the_document_says_what_is_predicted_and_nothing_else() {
-    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/oracle.md");
-    let document = std::fs::read_to_string(&path).expect("docs/oracle.md");
+    let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/predictions.md");
+    let document = std::fs::read_to_string(&path).expect("docs/reference/predictions.md");
     let mut wanted = Vec::new();
     for (name, before) in situations() {
         for (kubeadm, etcd) in [NEW, OLD] {
@@ -80,16 +80,16 @@ fn the_document_says_what_is_predicted_and_nothing_else() {
     }
     let rows: Vec<&str> = document.lines().filter(|line| line.contains("| v1.")).collect();
     for (line, wanted) in rows.iter().zip(&wanted) {
-        assert!(line.starts_with(wanted.as_str()), "docs/oracle.md has\n{line}\nwhere this is predicted\n{wanted}");
+        assert!(line.starts_with(wanted.as_str()), "docs/reference/predictions.md has\n{line}\nwhere this is predicted\n{wanted}");
         let cells: Vec<&str> = line.trim_matches('|').split(" | ").map(str::trim).collect();
         assert_eq!(cells.len(), 8, "{line}");
         let (seen, date) = (cells[5], cells[7]);
         assert_eq!(seen == "not run", date == "-", "what was run has a date: {line}");
     }
-    assert_eq!(rows.len(), wanted.len(), "docs/oracle.md has {} rows; these are all:\n{}", rows.len(), wanted.join("\n"));
+    assert_eq!(rows.len(), wanted.len(), "docs/reference/predictions.md has {} rows; these are all:\n{}", rows.len(), wanted.join("\n"));
     for rule in RULES {
         let line = format!("| `{}` | {} | {} |", rule.id, rule.says, rule.source);
-        assert!(document.contains(&line), "docs/oracle.md lacks\n{line}");
+        assert!(document.contains(&line), "docs/reference/predictions.md lacks\n{line}");
     }
 }
 

@@ -82,7 +82,7 @@ pub const RULES: [Rule; 13] = [
         id: "slot",
         says: "learners queue: the next one is added 5 s after the last connected, where etcd wants connections to all voters. A node whose turn does \
                not come within etcdAPICall fails with the last refusal",
-        source: "etcd HealthInterval (server/etcdserver/server.go); docs/parallel-joins.md",
+        source: "etcd HealthInterval (server/etcdserver/server.go); docs/results/parallel-joins.md",
     },
 ];
 
