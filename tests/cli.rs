@@ -205,9 +205,13 @@ fn a_bad_command_line_is_exit_2() {
 
 #[test]
 fn versions_are_compared_by_ledgers_of_other_machines() {
-    let ledger = "docs/results/rounds/2026-12-21-parallel.jsonl";
-    let output = joinder(&["qualify", "v1.36.3", "--against", "v1.35.4", "--merge", ledger]);
-    // one round of this ledger failed, and the old version has none
+    let all = std::fs::read_to_string("docs/results/rounds/parallel.jsonl").expect("read");
+    let ledger = tempfile::NamedTempFile::new().expect("a file");
+    std::fs::write(&ledger, all.split_inclusive('\n').take(15).collect::<String>()).expect("written");
+
+    let output = joinder(&["qualify", "v1.36.3", "--against", "v1.35.4", "--merge", ledger.path().to_str().expect("UTF-8")]);
+
+    // one of these rounds failed, and the old version has none
     assert_eq!(output.status.code(), Some(102), "{}", error(&output));
     let page = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(page.starts_with("# Kubernetes v1.36.3 compared with v1.35.4\n") && page.contains("failed in 1 of 15 rounds"), "{page}");
@@ -215,7 +219,7 @@ fn versions_are_compared_by_ledgers_of_other_machines() {
 
 #[test]
 fn merged_ledgers_that_lack_tests_are_inconclusive() {
-    let all = std::fs::read_to_string("docs/results/rounds/2026-12-21-parallel.jsonl").expect("read");
+    let all = std::fs::read_to_string("docs/results/rounds/parallel.jsonl").expect("read");
     let passed = all.lines().find(|line| line.contains(r#""outcome":"passed""#) && line.contains("v1.36.3")).expect("a round");
     let ledger = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(&ledger, format!("{passed}\n")).expect("written");

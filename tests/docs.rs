@@ -219,10 +219,7 @@ fn every_shown_run_of_an_example_can_be_planned() {
 
 #[test]
 fn the_published_table_has_every_round_of_the_ledgers() {
-    let folder = root().join("docs/results/rounds");
-    let files: BTreeSet<PathBuf> = std::fs::read_dir(folder).expect("listed").map(|entry| entry.expect("an entry").path()).collect();
-    let named = |end: &'static str| files.iter().filter(move |file| file.to_string_lossy().ends_with(end)).cloned();
-    let ledgers: Vec<PathBuf> = named("-parallel.jsonl").chain(named("-two-clusters.jsonl")).collect();
+    let ledgers = ["parallel", "two-clusters"].map(|name| root().join(format!("docs/results/rounds/{name}.jsonl")));
     let merged = merge(&ledgers).expect("read");
     assert_eq!(merged.doubts, [""; 0]);
     let (page, table) = ("docs/reference/ledgers.md", merged.table);
