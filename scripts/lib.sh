@@ -62,3 +62,26 @@ build_joinder() {
   mv "$told.new" "$told"
 }
 joinder_path() { jq -r 'select(.reason == "compiler-artifact" and .target.name == "joinder") | .executable // empty' "$LOGS/joinder.json"; }
+
+# default_version KUBERNETES|ETCD: what `joinder build node-image` builds
+default_version() { sed -n "s/^pub const $1: &str = \"\(.*\)\";$/\1/p" "$ROOT/src/engine/image/default_versions.rs"; }
+
+# Where scripts/with-empty-engine serves the stand-ins, in its own network namespace.
+export STAND_IN_REGISTRY=127.0.0.1:5000
+
+install_registry() {
+  command -v docker-registry >/dev/null || step quiet "install a registry" "" \
+    sh -c "apt-get update && apt-get install -y --no-install-recommends docker-registry"
+}
+
+# start_registry STORAGE ADDRESS WORK: sets $registry to its process id
+start_registry() {
+  install_registry
+  printf 'version: 0.1\nstorage: {filesystem: {rootdirectory: "%s"}}\nhttp: {addr: "%s"}\n' "$1" "$2" >"$3/registry.yaml"
+  docker-registry serve "$3/registry.yaml" >"$3/registry.log" 2>&1 </dev/null &
+  registry=$!
+  until grep -q 'listening on' "$3/registry.log"; do
+    kill -0 "$registry" 2>/dev/null || fail "the registry does not start: $(tail -n 3 "$3/registry.log")"
+    sleep 0.1
+  done
+}
