@@ -106,6 +106,37 @@ fn bugs_without_a_fix_are_known_in_the_newest_version_whose_code_was_read() {
     }
 }
 
+/// By the sources of these releases, of which `images/kindest-node` lists an image.
+#[test]
+fn known_bad_covers_the_images_that_kind_has_published() {
+    let expected = ["backup-under-load", "list-answer-lost", "reset-while-api-is-away"];
+
+    for version in ["v1.34.11", "v1.35.8", "v1.36.4", "v1.37.0"] {
+        let is_affected = |bug: &Bug| bug.cases[0].2[0].known_bad.iter().any(|entry| is_about(entry, Some(version), None));
+        let affected: Vec<String> = bugs().into_iter().filter(is_affected).map(|bug| bug.name).collect();
+        assert_eq!(affected, expected, "{version}");
+    }
+}
+
+/// Users have other patch versions than joinder's default.
+#[test]
+fn an_example_names_a_patch_version_only_to_show_a_bug_of_it() {
+    let folders = std::fs::read_dir(root().join("workflows")).expect("a folder").flatten();
+
+    for file in folders.flat_map(|folder| std::fs::read_dir(folder.path()).expect("a folder")).flatten() {
+        let text = std::fs::read_to_string(file.path()).expect("a file");
+        let bad_versions = text.lines().find_map(|line| line.strip_prefix("# bad: ")).unwrap_or_default();
+        let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+        let words = lines.flat_map(|line| line.split(|c: char| !c.is_ascii_alphanumeric() && c != '.'));
+
+        // Cluster API's versions begin with v1.1
+        for version in words.filter(|word| word.starts_with("v1.3") && word.split('.').count() == 3) {
+            let is_needed = text.contains("\n# regression: ") && bad_versions.contains(version);
+            assert!(is_needed, "{}: write a minor version in place of {version}", file.path().display());
+        }
+    }
+}
+
 #[test]
 fn the_page_of_known_bugs_says_the_same() {
     let page = std::fs::read_to_string(root().join("docs/results/known-bugs.md")).expect("a file");

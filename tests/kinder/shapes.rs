@@ -103,3 +103,27 @@ fn a_pod_that_is_not_ready_for_a_moment_is_looked_at_again_and_one_that_stays_so
         assert!(log.contains("etcd has 0 voters, and not 1"), "{log}");
     }
 }
+
+#[test]
+fn a_minor_version_stands_for_its_patch_versions_and_a_whole_one_for_itself() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("workflows/kinder");
+
+    for (tasks, var) in [("check-tasks", "kubernetesVersion"), ("check-upgraded-tasks", "upgradeVersion")] {
+        for (wanted, running, exit_code) in [
+            ("v1.36", "v1.36.4", 0),
+            ("v1.3", "v1.36.4", 1),
+            ("v1.37", "v1.36.4", 1),
+            ("v1.36.1", "v1.36.10", 1),
+            ("v1.36.4", "v1.36.4", 0),
+        ] {
+            let vars = format!("vars: {{clusterName: one, nodes: 1, voters: 1, {var}: {wanted}}}");
+            let rig = Rig::with(&format!("version: 1\n{vars}\ntasks:\n- import: {tasks}.yaml\n"));
+            rig.write(&format!("{tasks}.yaml"), &fs::read_to_string(root.join(format!("{tasks}.yaml"))).expect("there"));
+            rig.program("kinder", &INFO.replace("VOTER", "false"));
+            rig.program("docker", &format!("ready=true\n{}", LATE.replace("v1.36.3", running)));
+
+            let output = rig.command(&["test", "workflow", "w.yaml", "art"]).env("SECONDS", "3600").output();
+            Ran::of(output.expect("joinder starts")).ends(exit_code);
+        }
+    }
+}

@@ -121,7 +121,7 @@ fn one_control_plane_is_upgraded_and_another_is_restored() {
         assert_eq!(left(name), [""; 0]);
     };
     std::thread::scope(|scope| {
-        scope.spawn(|| passes("real-up", UPGRADE, ["static pods run v1.36.3, etcd 3.7.4-0", "real-up-control-plane-1 runs 3.6.16"]));
+        scope.spawn(|| passes("real-up", UPGRADE, [", etcd 3.7.4-0", "real-up-control-plane-1 runs 3.6.16"]));
         passes("real-back", RESTORE, ["cannot restore real-back-control-plane-1: ", "in addition, the restore has undone"]);
     });
 }

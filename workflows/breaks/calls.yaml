@@ -4,7 +4,7 @@
 version: 2
 summary: A join that should add no member
 cluster:
-  kubernetes: v1.36.3
+  kubernetes: v1.36
   controlPlanes: 2
 tasks:
 - name: init

@@ -4,7 +4,7 @@
 version: 2
 summary: A member list that is not as demanded
 cluster:
-  kubernetes: v1.36.3
+  kubernetes: v1.36
   controlPlanes: 1
 tasks:
 - name: init

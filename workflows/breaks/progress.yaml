@@ -4,7 +4,7 @@
 version: 2
 summary: A cluster that runs and does nothing new
 cluster:
-  kubernetes: v1.36.3
+  kubernetes: v1.36
   controlPlanes: 1
 tasks:
 - name: init

@@ -2,11 +2,11 @@
 # guard: kubernetes/kubeadm#3111
 # good: kubernetes v1.34.0, v1.34.4, v1.35.4, v1.36.3, v1.37.2, v1.37.3
 #
-# etcd adds the learner, and the answer is lost. A kubeadm before k/k 127491 (1.27 to 1.31.1) asked again until "Peer URLs already
-# exists" had filled its two minutes; since then it finds its own address in the member list. It must stay so.
+# etcd adds the learner, and the answer is lost. kubeadm must find its own address in the member list and go on. Before
+# kubernetes/kubernetes#127491 (1.31.2) it asks again, and gets "Peer URLs already exists" until its time is up.
 version: 2
 summary: A control plane joins, and etcd's answer to MemberAdd is lost
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 cluster:
   name: add-lost
   kubernetes: "{{ .vars.kubernetes }}"

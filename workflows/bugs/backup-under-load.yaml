@@ -5,15 +5,22 @@
 #
 # Before kubeadm upgrades etcd, it copies the data while etcd runs. When etcd has filled a file of its log, it renames the next one, which `cp`
 # may have seen under its old name. The more is written and the slower the disk, the more often this happens. Here `cp` is stopped until etcd
-# begins a new file. Newer versions of kubeadm copy without `cp`, and try again.
+# begins a new file. A fixed kubeadm copies without `cp`, and tries again.
 version: 2
 summary: kubeadm upgrade backs up etcd while a lot is written
-vars: {kubernetes: v1.37.2}
+vars: {kubernetes: v1.36}
 cluster:
   name: backup-load
   kubernetes: "{{ .vars.kubernetes }}"
 knownBad:
-- kubeadm: {"1.36": "<=1.36.3", "1.37": "<1.37.3"}
+- kubeadm:
+    "1.31": ">=1.31.0"
+    "1.32": ">=1.32.0"
+    "1.33": ">=1.33.0"
+    "1.34": ">=1.34.0"
+    "1.35": "<1.35.11"
+    "1.36": "<1.36.7"
+    "1.37": "<1.37.3"
   issue: kubernetes/kubeadm#3324
   fails: {step: upgrade, error: cannot stat}
 tasks:

@@ -5,9 +5,10 @@
 #
 # A control plane loses its network while kubeadm upgrades its etcd. kubeadm gives up, deletes etcd's data and copies its backup back, while etcd runs.
 # It says that this succeeded, and etcd works on with the deleted files. At its next start etcd has the old data, which lacks what this member
-# has acknowledged, and panics: docs/findings/kubeadm-etcd-rollback.md. Up to 1.37.2 the copy goes into another folder and changes nothing.
+# has acknowledged, and panics: docs/findings/kubeadm-etcd-rollback.md. In other versions the copy goes into another folder.
 version: 2
 summary: After a failed upgrade, kubeadm rolls back the data of one etcd member, which then never starts again
+# only some patch versions have the bug
 vars: {kubernetes: v1.37.3}
 cluster:
   name: etcd-rollback

@@ -4,12 +4,12 @@
 #
 # The opposite of orphan-learner.yaml: somebody removes each member without a name, and meets one whose etcd is just starting. The
 # join fails with "failed to get member … status: member … not found" when its time is up (20 s here), and nothing is left in etcd.
-# Only time tells a learner that is starting from one that nobody will ever start. Cluster API 1.14.2 keeps a member without a name
-# for 20 s after a Node was created (#14199). The second join has the same 20 s, counted from when the janitor first sees the member:
-# since kubeadm 1.33 the Node is created only after its member has started.
+# Only time tells a learner that is starting from one that nobody will ever start. Cluster API keeps a member without a name for 20 s
+# after a Node was created (kubernetes-sigs/cluster-api#14199). The second join has the same 20 s, counted from when the janitor first
+# sees the member: since kubeadm 1.33 the Node is created only after its member has started.
 version: 2
 summary: A janitor removes each member without a name, and meets one that is just starting
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 cluster:
   name: janitor
   kubernetes: "{{ .vars.kubernetes }}"
@@ -40,9 +40,15 @@ tasks:
         script: &janitor |
           export ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt
           export ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key
-          seen=
+          seen= answered=$SECONDS
           while :; do
-            list=$(etcdctl member list) || continue
+            # etcd has no quorum for a moment when its second member gets the vote
+            if ! list=$(etcdctl member list); then
+              [ $((SECONDS - answered)) -lt 30 ] || exit 1
+              sleep 0.5
+              continue
+            fi
+            answered=$SECONDS
             id=$(sed -n 's/, unstarted, .*//p' <<<"$list")
             if [ -n "$id" ]; then
               seen=${seen:-$SECONDS}

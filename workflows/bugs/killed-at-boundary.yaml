@@ -3,15 +3,15 @@
 # good: kubernetes v1.34.4, v1.36.3
 #
 # kubeadm is killed at one of five boundaries of its work with etcd: before it asks for the member, when etcd has added it, when its
-# manifest is written, before it asks for the promotion, when etcd has promoted it. The call stands still there until kubeadm is
-# dead, so each is hit however fast the machine is. kubeadm takes nothing back: nothing, a learner without a name, one with a name
-# (twice), a voter. The way round that ends well in all five: the member is removed by `etcdctl`, then `kubeadm reset` on the node,
-# and the join again. The reset alone is documented, and leaves the member where it is: it finds its configuration by the Node
-# object, which is not there yet (seen with 1.36.3: "failed to get node registration"), and wipes the member's data all the same. A
-# learner without a name may stay: the next join takes it over. What else that costs is in reset-takes-quorum.yaml.
+# manifest is written, before it asks for the promotion, when etcd has promoted it. The call is held until kubeadm is dead, so each
+# boundary is hit however fast the machine is. kubeadm takes nothing back, and leaves: nothing, a learner without a name, one with a
+# name (twice), a voter. The way around that ends well in all five: remove the member with `etcdctl`, run `kubeadm reset` on the node,
+# and join again. A reset alone leaves the member in etcd and wipes its data: it finds its configuration by the Node object, which is
+# not there yet ("failed to get node registration"). reset-takes-quorum.yaml shows what that costs. A learner without a name may stay:
+# the next join takes it over.
 version: 2
 summary: kubeadm join is killed between two of its steps with etcd
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 matrix:
   boundary: [before-add, added, manifest-written, before-promotion, promoted]
 cluster:

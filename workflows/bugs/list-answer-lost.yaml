@@ -4,15 +4,15 @@
 # bad: kubernetes v1.34.4, v1.35.4, v1.36.3, v1.37.2
 #
 # After kubeadm has written etcd's manifest it reads the member list to find the id of its member (`GetMemberID` in
-# app/util/etcd/etcd.go). Since 1.34.4 and 1.35.1 the retry loop around that call ends at the first error, so one lost answer, or a
-# member that is busy for two seconds, ends the join with "context deadline exceeded" and leaves a learner in etcd. kubeadm retries
-# again since 1.35.11, 1.36.7 and 1.37.3 (kubernetes/kubernetes#143426); 1.34.12 does not. To recover, see killed-at-boundary.yaml.
+# app/util/etcd/etcd.go). Between kubernetes/kubernetes#136014 and #143356 the retry loop around that call ends at the first error. So
+# one lost answer, or a member that is busy for two seconds, ends the join with "context deadline exceeded" and leaves a learner in
+# etcd. To recover, see killed-at-boundary.yaml.
 #
 # The fault drops the answer to the fourth list: kubeadm reads two while it connects and one before it adds the member.
 # On a machine so busy that another call takes over 2 s, kubeadm reads more of them, and the fault meets the wrong one.
 version: 2
 summary: A control plane joins, and etcd's answer to MemberList is lost after the member was added
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 cluster:
   name: list-lost
   kubernetes: "{{ .vars.kubernetes }}"
@@ -21,7 +21,13 @@ cluster:
 # the known failure breaks both: a learner that may not have started, and an error that names no cause
 invariants: {off: [started, cause]}
 knownBad:
-- kubeadm: {"1.34": ">=1.34.4", "1.35": ">=1.35.1, <1.35.11", "1.36": "<1.36.7", "1.37": "<1.37.3"}
+- kubeadm:
+    "1.32": ">=1.32.12"
+    "1.33": ">=1.33.8"
+    "1.34": ">=1.34.4"
+    "1.35": ">=1.35.1, <1.35.11"
+    "1.36": "<1.36.7"
+    "1.37": "<1.37.3"
   issue: kubernetes/kubernetes#143356
   fails: {step: join, error: context deadline exceeded}
 tasks:

@@ -3,13 +3,13 @@
 # good: kubernetes v1.34.4, v1.35.4, v1.36.3, v1.37.2, v1.37.3
 # bad: kubernetes v1.34.0
 #
-# The kubelet of the joining node stands still from the moment at which etcd is asked for the member, so that its etcd never starts.
-# The join has to fail. A kubeadm since k/k 136014 says that the member is not started; 1.34.0 asks for its promotion and says what
-# etcd answers, "can only promote a learner member which is in sync with leader", which is also etcd's word for a learner that is
-# behind. What is left is the same: a learner without a name, which holds the slot (kubernetes/kubeadm#3208).
+# The kubelet of the joining node hangs from the moment at which etcd is asked for the member, so its etcd never starts, and the join
+# has to fail. Since kubernetes/kubernetes#136014 kubeadm says that the member is not started. Before, it asks for the promotion and
+# repeats etcd's answer, "can only promote a learner member which is in sync with leader", which also stands for a learner that is
+# behind. Both leave a learner without a name, which holds the slot (kubernetes/kubeadm#3208).
 version: 2
 summary: The kubelet of a joining node hangs, so its etcd member never starts
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 cluster:
   name: never-starts
   kubernetes: "{{ .vars.kubernetes }}"
@@ -20,7 +20,7 @@ cluster:
 # the learner that nobody starts is what this is about; what kubeadm says of it is judged
 invariants: {off: [started]}
 knownBad:
-- kubeadm: {"1.34": "<=1.34.3"}
+- kubeadm: {"1.31": ">=1.31.0", "1.32": "<1.32.12", "1.33": "<1.33.8", "1.34": "<1.34.4", "1.35": "<1.35.1"}
   issue: kubernetes/kubeadm#3269
   fails: {step: join, error: in sync with leader, residue: unnamed-learner}
 tasks:

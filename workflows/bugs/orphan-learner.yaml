@@ -3,12 +3,12 @@
 # good: kubernetes v1.34.4, v1.36.3
 #
 # A node is destroyed at the moment when etcd has added its member. The learner without a name stays, nobody will ever start it, and
-# no other node can join: "too many learner members in cluster", until its time is up (20 s here, two minutes when kubeadm is not
-# told). kubeadm takes nothing back, and Cluster API looked for a member of the node's name, which this one has not got. The way
-# round is to remove it by its id; then the other node joins.
+# no other node can join: "too many learner members in cluster", until its time is up (20 s here, two minutes by default). kubeadm
+# takes nothing back, and whoever searches for a member with the node's name finds none. The way around is to remove the learner by
+# its id; then the other node joins.
 version: 2
 summary: A joining node dies after etcd has added its member, and no other node can join
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 cluster:
   name: orphan
   kubernetes: "{{ .vars.kubernetes }}"

@@ -3,20 +3,20 @@
 # good: kubernetes v1.36.3, v1.37.2, v1.37.3
 # bad: kubernetes v1.34.4, v1.35.4
 #
-# kubeadm is killed when etcd has given its member the vote, and its etcd phase is run again. The ones that are bad see that the
-# member votes, and ask for its promotion all the same, which etcd refuses until their time is up ("can only promote a learner
-# member"); the good ones go on, and the phases behind it end the join. What kubeadm left off is taken up with its own phases: a
-# plain `kubeadm join` would stop at the files that are there.
+# kubeadm is killed when etcd has promoted its member, and its etcd phase is run again. An affected version sees that the member votes,
+# and asks for its promotion all the same, which etcd refuses until the time is up ("can only promote a learner member"). The others
+# go on, and the remaining phases complete the join. They run as phases, because a plain `kubeadm join` would stop at the files that
+# exist. The phase `etcd-join` needs Kubernetes 1.33 or newer.
 version: 2
 summary: kubeadm's etcd phase is run again on a member that is a voter already
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 cluster:
   name: rerun
   kubernetes: "{{ .vars.kubernetes }}"
   controlPlanes: 2
   loadBalancer: false
 knownBad:
-- kubeadm: {"1.34": "=1.34.4", "1.35": "=1.35.4"}
+- kubeadm: {"1.33": ">=1.33.8", "1.34": ">=1.34.4, <1.34.10", "1.35": ">=1.35.1, <1.35.7", "1.36": "<1.36.3"}
   issue: kubernetes/kubernetes#138390
   fails: {step: etcd-join again, error: can only promote a learner member}
 tasks:

@@ -8,7 +8,7 @@
 # registered the node, the same reset removes the member first, and all is well.
 version: 2
 summary: A member has just got its vote, and kubeadm reset wipes its data without taking it out
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 matrix:
   reset: [at-once, when-registered]
 cluster:
@@ -53,7 +53,8 @@ tasks:
     script: |
       export ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt
       export ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key
-      etcdctl member list
+      etcdctl member list 2>&1
+    output: {contains: ['{{ if eq .vars.reset "at-once" }}deadline exceeded{{ else }}started{{ end }}']}
 - name: delete
   force: true
   delete: {}

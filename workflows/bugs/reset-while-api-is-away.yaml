@@ -7,7 +7,7 @@
 # A kubeadm that waits, or that refuses and changes nothing, passes. The safe way: docs/guides/recovery.md, "Reset a control plane".
 version: 2
 summary: The API server is away for two seconds while a healthy control plane is reset, and etcd loses its quorum
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 cluster:
   name: reset-no-api
   kubernetes: "{{ .vars.kubernetes }}"

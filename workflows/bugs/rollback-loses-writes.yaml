@@ -8,6 +8,7 @@
 # writes that were acknowledged between the backup and the outage: docs/findings/kubeadm-etcd-rollback.md.
 version: 2
 summary: After a failed upgrade, kubeadm rolls back the data of one etcd member, and acknowledged writes are gone
+# only some patch versions have the bug
 vars: {kubernetes: v1.37.3}
 cluster:
   name: rollback-loss

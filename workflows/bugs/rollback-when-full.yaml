@@ -8,6 +8,7 @@
 # back, while etcd runs. At its next start etcd lacks what it has acknowledged, and panics: docs/findings/kubeadm-etcd-rollback.md.
 version: 2
 summary: etcd's database gets full during an upgrade, and kubeadm rolls back the data of a member, which then never starts again
+# only some patch versions have the bug
 vars: {kubernetes: v1.36.8}
 cluster:
   name: rollback-full

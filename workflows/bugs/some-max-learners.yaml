@@ -10,7 +10,7 @@
 # flag on all members (and then frozen-initial-cluster.yaml), or on none.
 version: 2
 summary: Only the first member may have two learners, and two nodes join at once
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 cluster:
   name: some-learners
   kubernetes: "{{ .vars.kubernetes }}"
@@ -49,7 +49,8 @@ tasks:
     script: |
       export ETCDCTL_CACERT=/etc/kubernetes/pki/etcd/ca.crt ETCDCTL_CERT=/etc/kubernetes/pki/etcd/server.crt
       export ETCDCTL_KEY=/etc/kubernetes/pki/etcd/server.key
-      etcdctl member list
+      etcdctl member list 2>&1
+    output: {contains: [deadline exceeded]}
 - name: delete
   force: true
   delete: {}

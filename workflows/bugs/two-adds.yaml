@@ -5,11 +5,12 @@
 # raft lets one change of the members wait to be applied, and makes an empty entry of a second one, without a word to whoever asked
 # for it: the call is never answered. So of two adds in one instant one is made, and the other ends with its caller's own time,
 # "context deadline exceeded", though nothing is wrong with etcd. For certain here: the followers stand still for 3 s, so the first
-# change waits. Without that it is a matter of milliseconds, and happened to the second try of both, too, when that was made at
-# once. Which of the two is made is chance. The way round: give each call a time of its own, look at the list, and ask again.
+# change waits. Without that it is a matter of milliseconds, and can happen again if both retry at once. Which of the two is made is
+# chance. The way around: give each call its own timeout, read the list, and ask again.
 version: 2
 summary: Two members are added in one instant, and one of the two is never answered
-vars: {etcd: 3.6.16}
+# an empty version is the default one
+vars: {etcd: ""}
 cluster:
   name: two-adds
   etcd:

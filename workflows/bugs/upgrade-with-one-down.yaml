@@ -4,11 +4,12 @@
 # bad: kubernetes v1.34.4
 #
 # One of three control planes loses its network while kubeadm restarts the etcd of another one. As soon as that runs again, two of three
-# members are a majority. Old versions of kubeadm want all three to answer: they take the cluster for dead, roll etcd back, and end with an error.
+# members are a majority. Affected versions of kubeadm want all three to answer: they take the cluster for dead, roll etcd back, and end with an error.
 #
 # cp1 leads after `init`. So when the leader changes, kubeadm has stopped the etcd of cp1, and its check follows.
 version: 2
 summary: A member that is down makes kubeadm roll back the upgrade of another one
+# only some patch versions have the bug
 vars: {kubernetes: v1.34.4}
 cluster:
   name: one-down
@@ -18,7 +19,7 @@ cluster:
     kind: UpgradeConfiguration
     timeouts: {etcdAPICall: 2s}
 knownBad:
-- kubeadm: {"1.34": "<1.34.8", "1.35": "<1.35.5", "1.36": "<1.36.1"}
+- kubeadm: {"1.31": ">=1.31.0", "1.32": ">=1.32.0", "1.33": "<1.33.12", "1.34": "<1.34.8", "1.35": "<1.35.5", "1.36": "<1.36.1"}
   issue: kubernetes/kubernetes#138403
   fails: {step: upgrade, error: fatal error}
 tasks:

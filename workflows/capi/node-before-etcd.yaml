@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# kubernetes-sigs/cluster-api#14197. kubeadm once let the kubelet register the Node before it added the etcd member. Until 1.35 it still does
-# so without the feature gate ControlPlaneKubeletLocalMode, which KubeadmControlPlane sets for 1.31 and newer.
+# kubernetes-sigs/cluster-api#14197. Without the feature gate ControlPlaneKubeletLocalMode, kubeadm lets the kubelet register the Node before
+# it adds the etcd member. KubeadmControlPlane sets the gate for 1.31 and newer; since 1.35 it cannot be turned off.
 version: 2
 summary: Control planes whose Node exists before their etcd member join under Cluster API's eyes
 vars:

@@ -4,7 +4,7 @@
 version: 2
 summary: One etcd member grows to three, however long it takes
 cluster:
-  etcd: {members: 1, nodes: 3, version: 3.6.16}
+  etcd: {members: 1, nodes: 3}
 tasks:
 - name: init
   init: {}

@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 version: 2
 summary: One etcd member grows to three, each new one by way of a learner
-vars: {etcd: 3.6.16}
+# an empty version is the default one
+vars: {etcd: ""}
 cluster:
   etcd: {members: 1, nodes: 3, version: "{{ .vars.etcd }}"}
 tasks:

@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 version: 2
 summary: What learner-cost.yaml is held against, the same load and the same three phases, and nobody joins
-vars: {etcd: 3.6.16, phase: 8s}
+# an empty version is the default one
+vars: {etcd: "", phase: 8s}
 matrix:
   n: [1, 3]
 load: {rate: '{{ if eq .vars.n "1" }}120{{ else }}40{{ end }}', valueSize: 256B}

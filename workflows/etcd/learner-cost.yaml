@@ -3,7 +3,8 @@ version: 2
 summary: What one more member costs the leader, before, while it learns, and as a voter; for n members and n + 1
 # It reports and demands next to nothing: scripts/etcd-tables prints the table from the events. 120 writes a second in all, shared out
 # among the n voters' writers. From the promotion on the new voter has a writer too, so `voting` has 1/n more of them.
-vars: {etcd: 3.6.16, phase: 8s}
+# an empty version is the default one
+vars: {etcd: "", phase: 8s}
 matrix:
   n: [1, 2, 3]
 load: {rate: '{{ if eq .vars.n "1" }}120{{ else }}{{ if eq .vars.n "2" }}60{{ else }}40{{ end }}{{ end }}', valueSize: 256B}

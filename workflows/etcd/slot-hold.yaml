@@ -3,7 +3,8 @@ version: 2
 summary: How long one joiner holds the learner slot, by the size of the store
 # Measures the time from adding a learner to its promotion. The last of the nodes that join in parallel waits that long for each of
 # the others, and 5 s more after the second and the third voter. kubeadm gives up after 2 min (etcdAPICall).
-vars: {etcd: 3.6.16}
+# an empty version is the default one
+vars: {etcd: ""}
 matrix:
   preload: [10MiB, 100MiB, 500MiB]
 load: {preload: "{{ .vars.preload }}"}

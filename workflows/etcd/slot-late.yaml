@@ -1,7 +1,8 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 version: 2
 summary: A learner that does not start holds the slot, and its promotion holds the next one up for 5 s more
-vars: {etcd: 3.6.16, late: 5s}
+# an empty version is the default one
+vars: {etcd: "", late: 5s}
 # behind 100 entries a new member serves nobody for 7 s (publish-timeout.yaml)
 load: {off: true}
 cluster:

@@ -3,7 +3,8 @@ version: 2
 summary: A second member that is added as a voter stops all writes until it runs, and 7 s more; a learner does not
 # The new voter is half of the quorum from its add on. Before it takes part, its etcd asks its peers whether a downgrade is under way, which
 # the old one cannot answer without a quorum: both wait until that times out after 7 s (docs/results/etcd.md).
-vars: {etcd: 3.6.16}
+# an empty version is the default one
+vars: {etcd: ""}
 matrix:
   kind: [learner, voter]
   delay: [0s, 5s, 30s]

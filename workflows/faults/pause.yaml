@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 # kubeadm stands still for five seconds before it looks at etcd, and goes on; so does the kubelet when it has started the member. Not
-# between the announcement and the promotion: a call to etcd that is under way then times out, and kubeadm before 1.36.7 does not
+# between the announcement and the promotion: a call to etcd that is under way then times out, and some versions of kubeadm do not
 # retry one of them (../bugs/list-answer-lost.yaml).
 version: 2
 summary: kubeadm and the kubelet hang for some seconds during a join

@@ -14,12 +14,11 @@ tasks:
   exec:
     nodes: first
     script: |
-      cat > /usr/local/bin/etcdctl <<'END'
+      install /dev/stdin /usr/local/bin/etcdctl <<'END'
       #!/bin/sh
       pki=/etc/kubernetes/pki/etcd
       exec crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert $pki/ca.crt --cert $pki/healthcheck-client.crt --key $pki/healthcheck-client.key "$@"
       END
-      chmod +x /usr/local/bin/etcdctl
 - name: may the first one join
   advise: {is: "yes"}
 - name: join

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# Two control planes join one after the other, as kinder and Cluster API do it today. The second one finds the learner slot
+# Two control planes join one after the other, as kinder and Cluster API do it. The second one finds the learner slot
 # free, and waits only for the 5 s that etcd wants the first one's vote to be connected.
 version: 2
 summary: Two control planes join one after the other

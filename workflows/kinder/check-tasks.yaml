@@ -7,7 +7,7 @@ vars:
   clusterName: kinder-regular
   nodes: 5
   voters: 3
-  kubernetesVersion: v1.36.3
+  kubernetesVersion: v1.36
   # when it is another one
   kubeletVersion: ""
 tasks:
@@ -21,13 +21,14 @@ tasks:
     set -euo pipefail
     c={{ .vars.clusterName }}
     kubelet={{ .vars.kubeletVersion }} kubelet=${kubelet:-{{ .vars.kubernetesVersion }}}
-    # a tag cannot have the + of a version such as v1.38.0-alpha.0.1+abc
-    version={{ .vars.kubernetesVersion }} tag=:${version//+/_}
+    # v1.36 stands for each of its patch versions; a tag has _ for the + of a version such as v1.38.0-alpha.0.1+abc
+    pattern() { sed -E 's/^v[0-9]+[.][0-9]+$/&[.].*/; s/[+]/[+_]/' <<<"$1"; }
+    tag=:$(pattern {{ .vars.kubernetesVersion }})
     k() { docker exec "$c-control-plane-1" kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
     look() {
       nodes=$(k get nodes --no-headers)
       echo "$nodes"
-      ready=$(awk -v kubelet="$kubelet" '$2 == "Ready" && $5 == kubelet' <<<"$nodes" | wc -l)
+      ready=$(awk -v kubelet="^$(pattern "$kubelet")$" '$2 == "Ready" && $5 ~ kubelet' <<<"$nodes" | wc -l)
       [ "$ready" = {{ .vars.nodes }} ] || { echo "$ready nodes are Ready in $kubelet, and not {{ .vars.nodes }}"; exit 1; }
       controlPlanes=$(awk '$3 ~ /control-plane/' <<<"$nodes" | wc -l)
       for part in kube-apiserver kube-controller-manager kube-scheduler; do

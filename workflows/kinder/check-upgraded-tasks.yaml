@@ -7,7 +7,7 @@ vars:
   clusterName: kinder-regular
   nodes: 5
   voters: 3
-  upgradeVersion: v1.37.2
+  upgradeVersion: v1.37
 tasks:
 - name: check-cluster
   description: |
@@ -18,17 +18,19 @@ tasks:
   - |
     set -euo pipefail
     c={{ .vars.clusterName }}
+    # v1.37 stands for each of its patch versions; a tag has _ for the + of a version such as v1.38.0-alpha.0.1+abc
+    pattern=$(sed -E 's/^v[0-9]+[.][0-9]+$/&[.].*/; s/[+]/[+_]/' <<<{{ .vars.upgradeVersion }})
     k() { docker exec "$c-control-plane-1" kubectl --kubeconfig /etc/kubernetes/admin.conf "$@"; }
     look() {
       nodes=$(k get nodes --no-headers)
       echo "$nodes"
-      ready=$(awk -v kubelet={{ .vars.upgradeVersion }} '$2 == "Ready" && $5 == kubelet' <<<"$nodes" | wc -l)
+      ready=$(awk -v kubelet="^$pattern$" '$2 == "Ready" && $5 ~ kubelet' <<<"$nodes" | wc -l)
       [ "$ready" = {{ .vars.nodes }} ] || { echo "$ready nodes are Ready in {{ .vars.upgradeVersion }}, and not {{ .vars.nodes }}"; exit 1; }
       controlPlanes=$(awk '$3 ~ /control-plane/' <<<"$nodes" | wc -l)
       for part in kube-apiserver kube-controller-manager kube-scheduler; do
         pods=$(k -n kube-system get pods -l "component=$part" -o 'jsonpath={range .items[*]}{.metadata.name} {.status.containerStatuses[0].ready} {.status.containerStatuses[0].image}{"\n"}{end}')
         echo "$pods"
-        new=$(awk '$2 == "true" && $3 ~ /:{{ .vars.upgradeVersion }}$/' <<<"$pods" | wc -l)
+        new=$(awk -v tag=":$pattern$" '$2 == "true" && $3 ~ tag' <<<"$pods" | wc -l)
         [ "$new" = "$controlPlanes" ] || { echo "$part is ready in {{ .vars.upgradeVersion }} on $new control planes, and not on $controlPlanes"; exit 1; }
       done
       info=$(kinder do cluster-info --name="$c")

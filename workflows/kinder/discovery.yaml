@@ -2,8 +2,9 @@ version: 1
 summary: |
   Each of four workers finds the cluster in another way.
 vars:
-  kubernetesVersion: v1.36.3
-  image: joinder/node:v1.36.3-etcd3.6.16
+  kubernetesVersion: v1.36
+  # an empty name means the image of the version
+  image: ""
   clusterName: kinder-discovery
   workerNodes: 4
   nodes: 5
@@ -18,7 +19,7 @@ tasks:
   - create
   - cluster
   - --name={{ .vars.clusterName }}
-  - --image={{ .vars.image }}
+  - "{{ if .vars.image }}--image={{ .vars.image }}{{ else }}--kubernetes={{ .vars.kubernetesVersion }}{{ end }}"
   - --worker-nodes={{ .vars.workerNodes }}
   - --loglevel=debug
   timeout: 5m

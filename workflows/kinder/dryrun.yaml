@@ -2,15 +2,16 @@ version: 1
 summary: |
   kubeadm's own --dry-run changes nothing, and neither does that of an action.
 vars:
-  kubernetesVersion: v1.36.3
-  image: joinder/node:v1.36.3-etcd3.6.16
+  kubernetesVersion: v1.36
+  # an empty name means the image of the version
+  image: ""
   clusterName: kinder-dryrun
   controlPlaneNodes: 1
   workerNodes: 1
   nodes: 2
   voters: 1
-  upgradeVersion: v1.36.3
-  upgradeImage: joinder/node:v1.36.3-etcd3.6.16
+  upgradeVersion: v1.36
+  upgradeImage: ""
   kubeadmVerbosity: 6
 tasks:
 - name: create-cluster
@@ -21,7 +22,7 @@ tasks:
   - create
   - cluster
   - --name={{ .vars.clusterName }}
-  - --image={{ .vars.image }}
+  - "{{ if .vars.image }}--image={{ .vars.image }}{{ else }}--kubernetes={{ .vars.kubernetesVersion }}{{ end }}"
   - --control-plane-nodes={{ .vars.controlPlaneNodes }}
   - --worker-nodes={{ .vars.workerNodes }}
   - --loglevel=debug
@@ -47,9 +48,10 @@ tasks:
       now=$(state "$1")
       [ "$2" = "$now" ] || { echo "$1 has changed:"; diff <(echo "$2") <(echo "$now"); exit 1; }
     }
+    version=$(docker exec "$c-control-plane-1" cat /kind/version)
     before=$(state "$c-control-plane-1")
-    docker exec "$c-control-plane-1" kubeadm init --dry-run --kubernetes-version={{ .vars.kubernetesVersion }} "$ignore" "$v"
-    docker exec "$c-control-plane-1" kubeadm init --dry-run --kubernetes-version={{ .vars.kubernetesVersion }} --upload-certs "$ignore" "$v"
+    docker exec "$c-control-plane-1" kubeadm init --dry-run --kubernetes-version="$version" "$ignore" "$v"
+    docker exec "$c-control-plane-1" kubeadm init --dry-run --kubernetes-version="$version" --upload-certs "$ignore" "$v"
     kinder do kubeadm-init --name="$c" --dry-run
     same "$c-control-plane-1" "$before"
     docker exec "$c-control-plane-1" test ! -e /etc/kubernetes/admin.conf
@@ -136,9 +138,10 @@ tasks:
       [ "$2" = "$now" ] || { echo "$1 has changed:"; diff <(echo "$2") <(echo "$now"); exit 1; }
     }
     before1=$(state "$c-control-plane-1") before2=$(state "$c-worker-1")
-    docker exec "$c-control-plane-1" kubeadm upgrade apply --dry-run -f -y {{ .vars.upgradeVersion }} "$ignore" "$v"
+    version=$(docker exec "$c-control-plane-1" cat /kinder/upgrade/version)
+    docker exec "$c-control-plane-1" kubeadm upgrade apply --dry-run -f -y "$version" "$ignore" "$v"
     docker exec "$c-worker-1" kubeadm upgrade node --dry-run "$ignore" "$v"
-    kinder do kubeadm-upgrade --name="$c" --upgrade-version={{ .vars.upgradeVersion }} --dry-run
+    kinder do kubeadm-upgrade --name="$c" --upgrade-version="$version" --dry-run
     same "$c-control-plane-1" "$before1"
     same "$c-worker-1" "$before2"
   timeout: 10m

@@ -2,15 +2,16 @@ version: 1
 summary: |
   kubeadm's patches change static pods and kubelets' configuration, at init, join and upgrade.
 vars:
-  kubernetesVersion: v1.36.3
-  image: joinder/node:v1.36.3-etcd3.6.16
+  kubernetesVersion: v1.36
+  # an empty name means the image of the version
+  image: ""
   clusterName: kinder-patches
   controlPlaneNodes: 2
   workerNodes: 1
   nodes: 3
   voters: 2
-  upgradeVersion: v1.36.3
-  upgradeImage: joinder/node:v1.36.3-etcd3.6.16
+  upgradeVersion: v1.36
+  upgradeImage: ""
   kubeadmVerbosity: 6
 tasks:
 - name: create-cluster
@@ -21,7 +22,7 @@ tasks:
   - create
   - cluster
   - --name={{ .vars.clusterName }}
-  - --image={{ .vars.image }}
+  - "{{ if .vars.image }}--image={{ .vars.image }}{{ else }}--kubernetes={{ .vars.kubernetesVersion }}{{ end }}"
   - --control-plane-nodes={{ .vars.controlPlaneNodes }}
   - --worker-nodes={{ .vars.workerNodes }}
   - --loglevel=debug
@@ -111,15 +112,15 @@ tasks:
 - name: upgrade
   description: |
     All steps of an upgrade, to the version that runs
-  cmd: kinder
+  cmd: /bin/bash
   args:
-  - do
-  - kubeadm-upgrade
-  - --name={{ .vars.clusterName }}
-  - --upgrade-version={{ .vars.upgradeVersion }}
-  - --patches={{ .env.ARTIFACTS }}/patches
-  - --loglevel=debug
-  - --kubeadm-verbosity={{ .vars.kubeadmVerbosity }}
+  - -c
+  - |
+    set -euo pipefail
+    c={{ .vars.clusterName }}
+    version=$(docker exec "$c-control-plane-1" cat /kinder/upgrade/version)
+    kinder do kubeadm-upgrade --name="$c" --upgrade-version="$version" --patches="{{ .env.ARTIFACTS }}/patches" \
+      --loglevel=debug --kubeadm-verbosity={{ .vars.kubeadmVerbosity }}
   timeout: 15m
 - name: verify-patches-after-upgrade
   description: |

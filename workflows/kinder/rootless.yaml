@@ -2,15 +2,16 @@ version: 1
 summary: |
   The control plane runs without root, after an upgrade too.
 vars:
-  kubernetesVersion: v1.36.3
-  image: joinder/node:v1.36.3-etcd3.6.16
+  kubernetesVersion: v1.36
+  # an empty name means the image of the version
+  image: ""
   clusterName: kinder-rootless
   controlPlaneNodes: 3
   workerNodes: 2
   nodes: 5
   voters: 3
-  upgradeVersion: v1.36.3
-  upgradeImage: joinder/node:v1.36.3-etcd3.6.16
+  upgradeVersion: v1.36
+  upgradeImage: ""
   kubeadmVerbosity: 6
 tasks:
 - name: create-cluster
@@ -21,7 +22,7 @@ tasks:
   - create
   - cluster
   - --name={{ .vars.clusterName }}
-  - --image={{ .vars.image }}
+  - "{{ if .vars.image }}--image={{ .vars.image }}{{ else }}--kubernetes={{ .vars.kubernetesVersion }}{{ end }}"
   - --control-plane-nodes={{ .vars.controlPlaneNodes }}
   - --worker-nodes={{ .vars.workerNodes }}
   - --loglevel=debug
@@ -106,14 +107,15 @@ tasks:
 - name: upgrade
   description: |
     All steps of an upgrade, to the version that runs
-  cmd: kinder
+  cmd: /bin/bash
   args:
-  - do
-  - kubeadm-upgrade
-  - --name={{ .vars.clusterName }}
-  - --upgrade-version={{ .vars.upgradeVersion }}
-  - --loglevel=debug
-  - --kubeadm-verbosity={{ .vars.kubeadmVerbosity }}
+  - -c
+  - |
+    set -euo pipefail
+    c={{ .vars.clusterName }}
+    version=$(docker exec "$c-control-plane-1" cat /kinder/upgrade/version)
+    kinder do kubeadm-upgrade --name="$c" --upgrade-version="$version" \
+      --loglevel=debug --kubeadm-verbosity={{ .vars.kubeadmVerbosity }}
   timeout: 15m
 - name: verify-rootless-after-upgrade
   description: |

@@ -2,17 +2,18 @@ version: 1
 summary: |
   kubeadm, kubelet and the control plane are of up to three releases.
 vars:
-  kubernetesVersion: v1.36.3
-  image: joinder/node:v1.36.3-etcd3.6.16
+  kubernetesVersion: v1.36
+  # an empty name means the image of the version
+  image: ""
   clusterName: kinder-xony
   controlPlaneNodes: 3
   workerNodes: 2
   nodes: 5
   voters: 3
-  kubeadmImage: joinder/node:v1.37.2-etcd3.6.16
-  kubeadmVersion: v1.37.2
-  kubeletImage: joinder/node:v1.36.3-etcd3.6.16
-  kubeletVersion: v1.36.3
+  kubeadmImage: ""
+  kubeadmVersion: v1.37
+  kubeletImage: ""
+  kubeletVersion: v1.36
   ignored: "Swap,SystemVerification,FileContent--proc-sys-net-bridge-bridge-nf-call-iptables,KubeletVersion"
   kubeadmVerbosity: 6
 tasks:
@@ -24,7 +25,7 @@ tasks:
   - create
   - cluster
   - --name={{ .vars.clusterName }}
-  - --image={{ .vars.image }}
+  - "{{ if .vars.image }}--image={{ .vars.image }}{{ else }}--kubernetes={{ .vars.kubernetesVersion }}{{ end }}"
   - --control-plane-nodes={{ .vars.controlPlaneNodes }}
   - --worker-nodes={{ .vars.workerNodes }}
   - --loglevel=debug
@@ -39,8 +40,8 @@ tasks:
     set -euo pipefail
     c={{ .vars.clusterName }}
     trap 'kinder delete clusters "$c-kubeadm" "$c-kubelet"' EXIT
-    kinder create cluster --name="$c-kubeadm" --image={{ .vars.kubeadmImage }}
-    kinder create cluster --name="$c-kubelet" --image={{ .vars.kubeletImage }}
+    kinder create cluster --name="$c-kubeadm" {{ if .vars.kubeadmImage }}--image={{ .vars.kubeadmImage }}{{ else }}--kubernetes={{ .vars.kubeadmVersion }}{{ end }}
+    kinder create cluster --name="$c-kubelet" {{ if .vars.kubeletImage }}--image={{ .vars.kubeletImage }}{{ else }}--kubernetes={{ .vars.kubeletVersion }}{{ end }}
     docker exec "$c-kubeadm-control-plane-1" bash -c '
       set -e
       mkdir /var/bits
@@ -48,7 +49,7 @@ tasks:
       cp /usr/bin/kubeadm .
       for image in $(kubeadm config images list --kubernetes-version $0 | grep -v -e /etcd: -e /kube-); do
         ctr -n k8s.io images export --local $(basename ${image%%:*}).tar $image
-      done' {{ .vars.kubernetesVersion }}
+      done' "$(docker exec "$c-control-plane-1" cat /kind/version)"
     for node in $(kinder get nodes --name="$c"); do
       case $node in *-control-plane-*|*-worker-*) ;; *) continue ;; esac
       docker exec "$c-kubeadm-control-plane-1" tar -c -C /var bits | docker exec -i "$node" bash -c '
@@ -59,7 +60,8 @@ tasks:
         rm -r /var/bits'
       docker exec "$c-kubelet-control-plane-1" tar -c -C /usr/bin kubelet | docker exec -i "$node" tar -x -C /usr/bin
       is=$(docker exec "$node" bash -c 'kubeadm version -o short; kubelet --version')
-      [ "$is" = "{{ .vars.kubeadmVersion }}"$'\n'"Kubernetes {{ .vars.kubeletVersion }}" ] || { echo "$node has $is"; exit 1; }
+      # v1.36 stands for each of its patch versions
+      [[ $is == {{ .vars.kubeadmVersion }}?(.*)$'\nKubernetes '{{ .vars.kubeletVersion }}?(.*) ]] || { echo "$node has $is"; exit 1; }
     done
   timeout: 10m
 - name: init

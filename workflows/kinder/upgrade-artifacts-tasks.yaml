@@ -5,8 +5,8 @@ summary: |
   Imported: the importing workflow gives the vars.
 vars:
   clusterName: kinder-upgrade
-  upgradeVersion: v1.37.2
-  upgradeImage: joinder/node:v1.37.2-etcd3.6.16
+  upgradeVersion: v1.37
+  upgradeImage: ""
 tasks:
 - name: upgrade-artifacts
   description: |
@@ -16,9 +16,11 @@ tasks:
   - -c
   - |
     set -euo pipefail
-    c={{ .vars.clusterName }} v={{ .vars.upgradeVersion }}
-    kinder create cluster --name="$c-new" --image={{ .vars.upgradeImage }}
+    c={{ .vars.clusterName }}
+    kinder create cluster --name="$c-new" {{ if .vars.upgradeImage }}--image={{ .vars.upgradeImage }}{{ else }}--kubernetes={{ .vars.upgradeVersion }}{{ end }}
     trap 'kinder delete cluster --name="$c-new"' EXIT
+    v=$(docker exec "$c-new-control-plane-1" kubeadm version -o short)
+    case $v in {{ .vars.upgradeVersion }} | {{ .vars.upgradeVersion }}.*) ;; *) echo "the image has $v, and not {{ .vars.upgradeVersion }}"; exit 1 ;; esac
     docker exec "$c-new-control-plane-1" bash -c '
       set -e
       mkdir -p /var/up/$0

@@ -2,15 +2,16 @@ version: 1
 summary: |
   A cluster without its addons' ConfigMaps is upgraded, and has them again.
 vars:
-  kubernetesVersion: v1.36.3
-  image: joinder/node:v1.36.3-etcd3.6.16
+  kubernetesVersion: v1.36
+  # an empty name means the image of the version
+  image: ""
   clusterName: kinder-no-addon
   controlPlaneNodes: 1
   workerNodes: 1
   nodes: 2
   voters: 1
-  upgradeVersion: v1.37.2
-  upgradeImage: joinder/node:v1.37.2-etcd3.6.16
+  upgradeVersion: v1.37
+  upgradeImage: ""
   kubeadmVerbosity: 6
 tasks:
 - name: create-cluster
@@ -21,7 +22,7 @@ tasks:
   - create
   - cluster
   - --name={{ .vars.clusterName }}
-  - --image={{ .vars.image }}
+  - "{{ if .vars.image }}--image={{ .vars.image }}{{ else }}--kubernetes={{ .vars.kubernetesVersion }}{{ end }}"
   - --control-plane-nodes={{ .vars.controlPlaneNodes }}
   - --worker-nodes={{ .vars.workerNodes }}
   - --loglevel=debug
@@ -87,7 +88,7 @@ tasks:
     set -euo pipefail
     node={{ .vars.clusterName }}-control-plane-1
     k() { docker exec -i "$node" kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system "$@"; }
-    v={{ .vars.upgradeVersion }}
+    v=$(docker exec "$node" cat /kinder/upgrade/version)
     ignore=--ignore-preflight-errors=SystemVerification,CoreDNSMigration,CoreDNSUnsupportedPlugins
     # kube-proxy's new image is wanted on all nodes
     for any in "$node" {{ .vars.clusterName }}-worker-1; do
@@ -107,16 +108,17 @@ tasks:
     node={{ .vars.clusterName }}-control-plane-1
     k() { docker exec -i "$node" kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system "$@"; }
     is() { [ "$2" = "$3" ] || { echo "$1 is $2, and not $3"; exit 1; }; }
+    v=$(docker exec "$node" cat /kinder/upgrade/version)
     for part in kube-apiserver kube-controller-manager kube-scheduler; do
       image=$(k get pod "$part-$node" -o 'jsonpath={.spec.containers[0].image}')
-      is "$part" "${image##*:}" {{ .vars.upgradeVersion }}
+      is "$part" "${image##*:}" "${v//+/_}"
     done
     k get configmap kube-proxy coredns
     k rollout status daemonset kube-proxy --timeout=2m
     k rollout status deployment coredns --timeout=2m
     is "kube-proxy's ConfigMap" "$(k get daemonset kube-proxy -o 'jsonpath={.spec.template.spec.volumes[?(@.name=="kube-proxy")].configMap.name}')" kube-proxy
     image=$(k get daemonset kube-proxy -o 'jsonpath={.spec.template.spec.containers[0].image}')
-    is kube-proxy "${image##*:}" {{ .vars.upgradeVersion }}
+    is kube-proxy "${image##*:}" "${v//+/_}"
 - name: delete
   description: |
     Containers, network and kubeconfig

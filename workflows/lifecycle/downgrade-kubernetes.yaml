@@ -6,7 +6,6 @@ summary: Kubernetes goes back by a minor version, and the newer etcd stays
 cluster:
   name: downgrade
   kubernetes: v1.37
-  etcd: {version: 3.7.4}
   kubeadm: |
     kind: UpgradeConfiguration
     apply: {ignorePreflightErrors: [all]}
@@ -15,6 +14,15 @@ tasks:
 - name: init
   timeout: 4m
   init: {}
+- name: note the version of etcd
+  exec:
+    nodes: first
+    script: |
+      cat >/root/etcd-version <<'END'
+      pki=/etc/kubernetes/pki/etcd
+      curl -fsS --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key https://127.0.0.1:2379/version | jq -er .etcdserver
+      END
+      bash /root/etcd-version | tee /root/etcd-version-before
 - name: back
   timeout: 20m
   upgrade: {to: v1.36, fails: start version}
@@ -30,9 +38,8 @@ tasks:
     output: {contains: ['Server Version: v1.36']}
 - name: etcd is still the newer one
   exec:
-    nodes: control-planes
-    script: curl -sS --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/server.crt --key /etc/kubernetes/pki/etcd/server.key https://127.0.0.1:2379/version
-    output: {contains: ['"etcdserver":"3.7.4"']}
+    nodes: first
+    script: bash /root/etcd-version | diff /root/etcd-version-before -
 - name: delete
   force: true
   delete: {}

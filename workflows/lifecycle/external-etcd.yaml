@@ -52,12 +52,12 @@ tasks:
       kubernetesVersion: $(cat /kind/version)
       etcd:
         local:
-          imageTag: $(crictl images | awk '/etcd/ {print $2}')
+          imageTag: $(crictl images | awk '/etcd/ {print $2}' | sort -V | tail -n 1)
           extraArgs:
       END
       for name in server peer healthcheck-client; do kubeadm init phase certs etcd-$name --config /root/etcd.yaml; done
       # the kubelet has no API server, and starts only the static pod
-      echo KUBELET_KUBECONFIG_ARGS= > /etc/default/kubelet
+      echo KUBELET_KUBECONFIG_ARGS= >> /etc/default/kubelet
       mkdir -p /var/lib/kubelet
       cat > /var/lib/kubelet/config.yaml <<END
       apiVersion: kubelet.config.k8s.io/v1beta1

@@ -14,7 +14,7 @@ tasks:
   init: {}
 - name: upgrade
   timeout: 10m
-  upgrade: {to: v1.37, etcd: 3.7.4, fails: '{{ if eq .vars.at "node-killed" }}agent{{ else }}it was killed{{ end }}'}
+  upgrade: {to: v1.37, fails: '{{ if eq .vars.at "node-killed" }}agent{{ else }}it was killed{{ end }}'}
   faults:
   - id: interruption
     on:
@@ -25,7 +25,7 @@ tasks:
   wait: {until: api-server}
 - name: upgrade again
   timeout: 10m
-  upgrade: {to: v1.37, etcd: 3.7.4}
+  upgrade: {to: v1.37}
   expect:
     members: {voters: 1, learners: 0, started: 1}
     nodes: {ready: 1}

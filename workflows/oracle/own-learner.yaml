@@ -4,7 +4,7 @@
 # leader has by now, etcd promotes a member that does not run, or cannot.
 version: 2
 summary: A control plane joins again, whose learner had started and lost its data
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 matrix: {row: [own-learner, own-learner-behind, own-learner-of-three]}
 cluster:
   name: oracle-learner
@@ -32,8 +32,9 @@ tasks:
     script: |
       {{ if ne .vars.row "own-learner-behind" }}
       pki=/etc/kubernetes/pki/etcd
-      crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert $pki/ca.crt --cert $pki/healthcheck-client.crt --key $pki/healthcheck-client.key \
-        check perf --load=s || true
+      etcdctl() { crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl --cacert $pki/ca.crt --cert $pki/server.crt --key $pki/server.key "$@"; }
+      # it also fails if it has written everything too slowly
+      { etcdctl check perf --load=s || true; } | grep -a Throughput
       {{ else }}true{{ end }}
 - name: a learner that had started
   timeout: 5m

@@ -3,7 +3,7 @@
 # next join from the same address takes it over.
 version: 2
 summary: A control plane joins again, whose learner never started
-vars: {kubernetes: v1.36.3}
+vars: {kubernetes: v1.36}
 cluster:
   name: oracle-unnamed
   kubernetes: "{{ .vars.kubernetes }}"

@@ -71,7 +71,8 @@ pub struct Timeouts {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EtcdSpec {
-    /// The version, such as `3.6.16`. It selects the image.
+    /// The version, such as `3.6.16`. It selects the image. Default, also if it is empty: that of the node image, or joinder's default.
+    #[serde(default, deserialize_with = "none_if_empty")]
     pub version: Option<String>,
     /// The number of founding members, for a cluster of etcd without Kubernetes.
     pub members: Option<u8>,
@@ -83,6 +84,11 @@ pub struct EtcdSpec {
     /// For etcd without Kubernetes: environment variables of every member.
     #[serde(default)]
     pub env: Named<Scalar>,
+}
+
+/// A var cannot be absent, so an empty one stands for the default.
+fn none_if_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    Ok(Option::<String>::deserialize(deserializer)?.filter(|text| !text.is_empty()))
 }
 
 /// How joining nodes find the cluster.
