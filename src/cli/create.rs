@@ -7,13 +7,14 @@ use anyhow::anyhow;
 use clap::{Args, ValueEnum};
 
 use super::args::NodeArgs;
+use super::images;
 use super::kinder::{self, InvokedAs};
 use super::rounds::ScheduledCase;
 use super::run::{artifacts_dir, begun, report};
 use super::value::{node_version, path};
 use super::{Ended, Exit, Failure, Signals, case, diag, dry_run, kubeconfig, show};
 use crate::cluster::{Extras, Topology};
-use crate::engine::image::find;
+use crate::engine::image::ImageProvider;
 use crate::engine::label::Lifetime;
 use crate::event::{Bus, Event};
 use crate::expect::{Expectations, Invariants, NodesReady};
@@ -166,8 +167,9 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
     let seed = random::seed()?;
     let events = Bus::new();
     if args.external_etcd {
-        let image = find::etcd_image(runtime.as_ref(), args.etcd_version.as_deref()).await?;
-        plan.topology.extras.external_etcd = Some(find::reference(&image).to_owned());
+        let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &diag::say)?;
+        plan.topology.extras.external_etcd =
+            Some(images::external_etcd(&plan, &args.nodes, args.etcd_version.as_deref(), &provider).await?);
     }
     let plan = &plan;
     let mut world = case::world(plan, &args.nodes, (&run, seed), Lifetime::Kept, &runtime, &events, &signals.stop).await?;

@@ -5,8 +5,10 @@ use std::path::Path;
 use anyhow::anyhow;
 use serde_json::{Value, json};
 
-use super::{ATTACH, Ended, Exit, InvokedAs, Output, diag, engine, show};
+use super::args::VarArgs;
+use super::{ATTACH, Ended, Exit, InvokedAs, Output, diag, engine, files, images, show};
 use crate::cluster::{self, Found};
+use crate::engine::image::Published;
 use crate::engine::{Container, label};
 use crate::workflow::{example, examples};
 
@@ -42,10 +44,20 @@ pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
             &example(name).map_err(|hint| Exit::BadCommandLine.because(anyhow!("no example {}; {hint}", name.display())))?,
         );
     }
-    let summary = |text: &str| text.lines().find_map(|line| line.strip_prefix("summary: ")).unwrap_or_default().to_owned();
-    let rows: Vec<_> = examples().into_iter().map(|(name, text)| [name, summary(&text)]).collect();
-    let all = rows.iter().map(|[name, summary]| json!({"name": name, "summary": summary})).collect();
-    show::rows(output, ["NAME", "SUMMARY"], rows, &all)
+
+    let published = Published::load()?;
+    let request = files::request(&VarArgs::default());
+    let mut rows = Vec::new();
+    let mut entries = Vec::new();
+    for (name, text) in examples() {
+        let summary = text.lines().find_map(|line| line.strip_prefix("summary: ")).unwrap_or_default().to_owned();
+        let loaded = files::load(&[name.clone().into()], &request)?;
+        let needs = images::needs(loaded.iter().flat_map(|(_, loaded)| &loaded.plans), &published);
+
+        entries.push(json!({"name": name, "summary": summary, "needs": needs}));
+        rows.push([name, summary, needs.join(", ")]);
+    }
+    show::rows(output, ["NAME", "SUMMARY", "NEEDS"], rows, &entries.into())
 }
 
 fn role(node: &Container) -> String {

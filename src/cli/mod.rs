@@ -20,6 +20,7 @@ mod files;
 mod fork;
 mod gc;
 mod get;
+mod images;
 mod kinder;
 mod kubeconfig;
 mod lint;

@@ -13,10 +13,9 @@ use tokio::time::Instant;
 use super::args::{CountAs, VarArgs};
 use super::value::{Partition, span};
 use super::{Ended, Exit, Failure, Signals, diag, files, show};
-use crate::engine::image::{self, ImagePlan, Source, default_versions, find};
+use crate::engine::image::{ImageProvider, find};
 use crate::report::{Comparison, Finding, Side, Test};
 use crate::sys::clock::human;
-use crate::sys::env;
 use crate::sys::file::write_atomic;
 use crate::sys::process::{self, Program};
 use crate::sys::stop::Stop;
@@ -227,13 +226,9 @@ async fn run(comparison: &mut Comparison, images: &[String; 2], dir: &Path, budg
 /// The node image of a version; it is pulled or built if it is missing.
 async fn node_image(version: &str, signals: &Signals) -> Result<String, Failure> {
     let runtime = signals.runtime().await?;
-    if let Ok(image) = find::node_image(runtime.as_ref(), Some(version), None, &signals.stop, &diag::say).await {
-        return Ok(find::reference(&image).to_owned());
-    }
-    let (kubernetes, etcd) = (Source::Go(version.to_owned()), Source::Go(default_versions::ETCD.to_owned()));
-    let plan = ImagePlan::new(&kubernetes, &etcd, None, None)?;
-    let built = image::build(&plan, runtime.as_ref(), &env::cache_dir(), &signals.stop, &diag::say).await;
-    Ok(signals.end(built)?.name)
+    let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &diag::say)?;
+    let image = signals.end(provider.release_image(version).await)?;
+    Ok(find::reference(&image).to_owned())
 }
 
 #[cfg(test)]

@@ -12,7 +12,8 @@ use super::shape::{etcd_version, minor};
 use super::{Needs, Result, RunStep, Shape, StepError, TaskContext, World, each, kubeadm, upgrade_documents};
 use crate::cluster::node::{Node, NodeError, Role, path};
 use crate::cluster::{Cluster, Empty, FIRST, Topology, look_up, select, short, status};
-use crate::engine::image::{Origin, What, find, get_artifacts};
+use crate::engine::image::version::VersionRequest;
+use crate::engine::image::{Origin, What, get_artifacts};
 use crate::engine::{Archive, Tar};
 use crate::fault::FaultPoints;
 use crate::kubeadm::policy::Policy;
@@ -32,12 +33,13 @@ const SETTLE: Duration = Duration::from_mins(5);
 /// Interval between two questions.
 const EVERY: Duration = Duration::from_millis(500);
 
-/// Images of a release have the architecture in their names; they also get a name without it.
+/// Images of a release have the architecture in their names; they also get a name without it. Only the node's platform is imported, because
+/// images out of kind's nodes list others without their content.
 const IMPORT: &str = r#"set -eu
 arch=$(case $(uname -m) in x86_64) echo amd64 ;; aarch64) echo arm64 ;; esac)
 for tar in "$1"/*.tar; do
   [ -e "$tar" ] || { echo "there is no image in $1"; exit 1; }
-  ctr -n k8s.io images import --local --all-platforms "$tar" 2>&1 || ctr -n k8s.io images import --all-platforms "$tar" 2>&1
+  ctr -n k8s.io images import --local "$tar" 2>&1 || ctr -n k8s.io images import "$tar" 2>&1
 done
 ctr -n k8s.io images ls -q | grep -- "-$arch:" | while read -r name; do
   ctr -n k8s.io images tag --force "$name" "$(echo "$name" | sed "s/-$arch:/:/")" >/dev/null
@@ -67,7 +69,7 @@ const UNCORDON: &str = r#"kubectl --kubeconfig "$1" uncordon "$2" 2>&1"#;
 ///     members: {voters: 3, learners: 0}
 /// ```
 ///
-/// The new version comes from a node image, which `joinder build node-image --kubernetes v1.37.3` builds. The step ends when each node is
+/// The new version comes from a node image, which joinder finds as it does the cluster's. The step ends when each node is
 /// Ready and every process is the new version. After a failure, the same step again continues the upgrade.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -152,7 +154,7 @@ impl RunStep for Upgrade {
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        let Some(to) = minor(&self.to).filter(|_| find::wanted(Some(&self.to)).is_ok()) else {
+        let Some(to) = minor(&self.to).filter(|_| VersionRequest::parse(&self.to).is_ok()) else {
             let what = format!("{:?} is not a version of Kubernetes", self.to);
             return findings.wrong_with(&at.key("to"), what, "write it as in v1.37.3, or v1.37 for any patch version");
         };

@@ -237,7 +237,7 @@ fn kmsg(facts: &Facts) -> Check {
 fn image(facts: &Facts) -> Check {
     match &facts.image {
         None => not_known("the engine does not answer"),
-        Some(Ok(NodeImage::Here(image))) => check(Verdict::Ok, reference(image)),
+        Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image))) => check(Verdict::Ok, reference(image)),
         Some(Ok(NodeImage::Published(image))) => check(Verdict::Warn, format!("not built yet; the engine will pull {image}"))
             .fix("without access to a registry: joinder build node-image"),
         Some(Err(why)) => {
@@ -405,7 +405,7 @@ mod tests {
             (
                 "images",
                 Verdict::Warn,
-                Facts { image: Some(Ok(NodeImage::Published("kindest/node:x"))), ..well() },
+                Facts { image: Some(Ok(NodeImage::Published("kindest/node:x".into()))), ..well() },
                 "joinder build node-image",
             ),
             ("memory", Verdict::Fail, Facts { memory: Some(GIB), ..well() }, "fewer nodes"),

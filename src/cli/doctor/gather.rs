@@ -7,8 +7,9 @@ use nix::sys::statvfs::statvfs;
 use super::checks::{self, Facts};
 use crate::cli::context::reach;
 use crate::cluster;
-use crate::engine::Engine;
-use crate::engine::image::find;
+use crate::engine::image::find::{self, NodeImage};
+use crate::engine::image::{ImageError, Published};
+use crate::engine::{Engine, Runtime};
 use crate::sys::env;
 
 /// Go programs such as kubectl read both spellings.
@@ -23,7 +24,7 @@ pub(super) async fn gather(nodes: u64) -> Facts {
         Err(e) => facts.trouble = e.to_string(),
         Ok((runtime, about)) => {
             facts.subnets = runtime.networks(&[]).await.ok().map(|all| cluster::free_subnets(&all));
-            facts.image = Some(find::choose(runtime.as_ref(), None, None).await.map_err(|e| e.to_string()));
+            facts.image = Some(default_node_image(runtime.as_ref()).await.map_err(|e| e.to_string()));
             process(&mut facts, &about);
             machine(&mut facts, &about);
             facts.engine = Some(about);
@@ -99,6 +100,10 @@ fn inotify_instances_in_use() -> u64 {
     let fds = processes.filter_map(|process| std::fs::read_dir(process.path().join("fd")).ok()).flatten().flatten();
     let instances = fds.filter(|fd| std::fs::read_link(fd.path()).is_ok_and(|target| target.as_os_str() == "anon_inode:inotify"));
     u64::try_from(instances.count()).unwrap_or(u64::MAX)
+}
+
+async fn default_node_image(runtime: &dyn Runtime) -> Result<NodeImage, ImageError> {
+    find::default_node_image(runtime, &Published::load()?).await
 }
 
 #[cfg(test)]

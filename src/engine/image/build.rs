@@ -14,9 +14,11 @@ use super::golang::{self, Component};
 use super::host::{self, Need};
 use super::locate::is_released;
 use super::node::{self, Job, Parts};
-use super::plan::{ImagePlan, Recipe, Stage};
+use super::plan::{ImagePlan, Recipe, Source, Stage, version_and_stage};
+use super::probe::etcd_of_kubeadm;
 use super::released;
 use super::rootfs::{self, entries};
+use super::version::Version;
 use crate::engine::Runtime;
 use crate::engine::label::{IMAGE, PLAN};
 use crate::sys::clock::{Stamp, human};
@@ -91,6 +93,18 @@ pub async fn build_etcd(plan: &EtcdPlan, runtime: &dyn Runtime, cache: &Path, st
     host::check(Need { go, bytes: ETCD_BYTES + if go { TOOL_BYTES } else { 0 }, ..Need::default() }, &cache.root, None)?;
     let programs = programs(stage, &cache, stop, say).await?;
     put_together(image, "etcd image", runtime, &cache, stop, say, async |dir, _| etcd::make(plan, runtime, programs, dir, stop).await).await
+}
+
+/// Compiles a version of Kubernetes, which stays in the cache for its node image, and asks its kubeadm which etcd it installs.
+pub(super) async fn kubeadms_etcd(kubernetes: &str, cache: &Path, stop: &Stop, say: &Say<'_>) -> Result<Option<Version>, ImageError> {
+    let (version, stage) = version_and_stage(Component::Kubernetes, &Source::Go(kubernetes.to_owned()))?;
+    let cache = Cache::open(&cache.join("image"))?;
+    // the node image needs root, which is better said before the compiler has run for minutes
+    let need = Need { go: is_missing(&stage, &cache), rootfs: true, bytes: KUBERNETES_BYTES };
+    host::check(need, &cache.root, host::mirror().as_deref())?;
+
+    let programs = programs(&stage, &cache, stop, say).await?;
+    etcd_of_kubeadm(&programs.join("kubeadm"), &version.tagged(), stop).await
 }
 
 /// Builds all stages. The root file system and the programs are built in parallel: one waits for the network, the other for the CPU.

@@ -10,6 +10,7 @@ use super::find;
 use super::golang::{fetch, go};
 use super::host::{self, Need, run};
 use super::plan::{Source, full_name, key};
+use super::provider::ImageProvider;
 use super::variant::{CopiedPath, VariantRequest, build_variant};
 use super::version::Version;
 use crate::engine::Runtime;
@@ -47,7 +48,7 @@ pub async fn build_cluster_api(
     if version.is_some() && runtime.image(&name).await.is_ok_and(|image| image.is_some()) {
         return Ok(Built { name, reused: true, left: Vec::new() });
     }
-    let base = find::node_image(runtime, None, None, stop, say).await?;
+    let base = ImageProvider::new(runtime, stop, say)?.node_image(None, None).await?;
     let (root, key) = (Cache::open(&cache.join("image"))?, key(&["cluster-api", &tag]));
     host::check(Need { go: true, bytes: ROOM, ..Need::default() }, &root.root, None)?;
     let made = root.scratch("cluster-api", &key, stop, say, async |dir| {

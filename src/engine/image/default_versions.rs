@@ -1,6 +1,6 @@
 //! The default versions in a node image. Only their checksums are pinned under `images/`.
 
-/// Kubernetes: the newest patch version of 1.36 that is available as Go module.
+/// Kubernetes.
 pub const KUBERNETES: &str = "v1.36.3";
 
 /// Its minor version: `v1.36`.
@@ -26,6 +26,10 @@ pub const DEBIAN: &str = "trixie";
 pub const NODE_NAME: &str = "joinder/node";
 /// Name of images of etcd without Kubernetes, without the tag.
 pub const ETCD_NAME: &str = "joinder/etcd";
+/// Name of node images that are derived from published ones, without the tag.
+pub const RELEASE_NAME: &str = "joinder/release";
+/// Name of images of etcd without Kubernetes that are derived from published ones, without the tag.
+pub const RELEASE_ETCD_NAME: &str = "joinder/release-etcd";
 /// The value of [`crate::engine::label::IMAGE`] on a node image.
 pub const NODE: &str = "node";
 /// The value of [`crate::engine::label::IMAGE`] on an image of etcd without Kubernetes.

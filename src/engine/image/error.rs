@@ -30,6 +30,35 @@ pub enum ImageError {
         /// The reason.
         why: String,
     },
+    /// An image that is not in the engine, and cannot be got.
+    #[error("no {what} in the container engine{}\nhint: {hint}", .why.as_ref().map(|why| format!(", and {why}")).unwrap_or_default())]
+    Missing {
+        /// A description of the image.
+        what: String,
+        /// Why it cannot be pulled or derived, if that was tried.
+        why: Option<String>,
+        /// What to do.
+        hint: String,
+    },
+    /// An image of which no nodes can be made.
+    #[error("{why}\nhint: {hint}")]
+    Unusable {
+        /// What is wrong with it.
+        why: String,
+        /// What to do.
+        hint: String,
+    },
+    /// A mistake in the list of published images.
+    #[error(
+        "{place}: {why}\nhint: each line of the file in JOINDER_IMAGES is a node image, as in mirror.example/kindest/node:v1.36.4, \
+         or the repository of etcd's images, as in mirror.example/etcd"
+    )]
+    List {
+        /// The file, with the line if there is one.
+        place: String,
+        /// What is wrong.
+        why: String,
+    },
     /// A command failed.
     #[error("cannot {op}: `{command}` ended with {status}{}{}", tail(.said), hint(.said))]
     Command {

@@ -24,7 +24,7 @@ use crate::sys::stop::Stop;
 /// Increased when the way the image is built changes.
 const RECIPE: &str = "1";
 /// Go looks up users, and etcd's tools write to `/tmp`.
-const PASSWD: &str = "root:x:0:0:root:/root:/sbin/nologin\n";
+pub(super) const PASSWD: &str = "root:x:0:0:root:/root:/sbin/nologin\n";
 const PROGRAMS: [&str; 3] = ["etcd", "etcdctl", "etcdutl"];
 /// The stage with etcd from Debian.
 const DEBIAN: &str = "etcd-debian";

@@ -243,8 +243,8 @@ impl Component {
                 for package in ["k8s.io/component-base/version", "k8s.io/client-go/pkg/version"] {
                     for (name, value) in [
                         ("gitVersion", version.tagged().as_str()),
-                        ("gitMajor", version.number(0)),
-                        ("gitMinor", version.number(1)),
+                        ("gitMajor", &version.minor_version().major.to_string()),
+                        ("gitMinor", &version.minor_version().minor.to_string()),
                         ("gitTreeState", "clean"),
                         // a module archive does not contain its commit
                         ("gitCommit", "unknown"),

@@ -18,7 +18,7 @@ use super::error::ImageError;
 use super::host;
 use super::http;
 use super::rootfs::entries;
-use super::version::Version;
+use super::version::{MinorVersion, Version};
 use crate::sys::env;
 use crate::sys::file::open_regular;
 use crate::sys::wait::{Attempt, Patience, wait};
@@ -182,6 +182,16 @@ pub fn version_of_label(label: &str) -> Result<String, String> {
     }
 }
 
+/// The newest release of a minor version. Before the first one, the newest pre-release.
+pub(super) async fn version_of_minor(minor: MinorVersion) -> Result<Version, ImageError> {
+    let stable = format!("release/stable-{minor}");
+    let version = match version_at(&stable).await {
+        Ok(version) => version,
+        Err(why) => version_at(&format!("release/latest-{minor}")).await.map_err(|_| ImageError::Source { what: stable, why })?,
+    };
+    Version::kubernetes(&version)
+}
+
 /// Async version of [`version_of_label`].
 async fn version_at(label: &str) -> Result<String, String> {
     match Label::parse(label)? {
@@ -301,6 +311,14 @@ pub enum Origin {
     Image(String),
 }
 
+impl Origin {
+    /// The files of a release or, if the version has a `+`, of a CI build.
+    pub(super) fn of_version(version: &Version) -> Self {
+        let version = version.tagged();
+        Self::Layout(if version.contains('+') { format!("ci/{version}") } else { format!("release/{version}") })
+    }
+}
+
 impl FromStr for Origin {
     type Err = String;
 
@@ -319,12 +337,10 @@ impl FromStr for Origin {
             let url = text.trim_end_matches('/');
             return Ok(in_layout(url).map_or_else(|| Self::Url(url.to_owned()), Self::Layout));
         }
-        match version(text) {
-            // only CI builds have a `+`
-            Some(version) if version.contains('+') => Ok(Self::Layout(format!("ci/{version}"))),
-            Some(version) => Ok(Self::Layout(format!("release/{version}"))),
-            None if text.trim().is_empty() => Err("name a version, a label, a URL, a folder or a file".into()),
-            None => Ok(Self::Local(text.into())),
+        match Version::kubernetes(text) {
+            Ok(version) => Ok(Self::of_version(&version)),
+            Err(_) if text.trim().is_empty() => Err("name a version, a label, a URL, a folder or a file".into()),
+            Err(_) => Ok(Self::Local(text.into())),
         }
     }
 }

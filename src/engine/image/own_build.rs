@@ -1,5 +1,6 @@
 //! Tells the image of a release from one that a user has built. The version in an own build does not say which bugs it has.
 
+use super::published::Published;
 use crate::engine::Image;
 use crate::engine::label::{ETCD, IMAGE, KUBERNETES};
 
@@ -7,10 +8,11 @@ use crate::engine::label::{ETCD, IMAGE, KUBERNETES};
 /// `named`: the name by which the user asked for it.
 pub fn is_own_build(image: &Image, named: Option<&str>) -> bool {
     // joinder has chosen one of kind's images, which has no tag if it was pulled by its digest
-    if named.is_none() && !image.labels.contains_key(IMAGE) {
+    if named.is_none() && !image.labels.contains_key(IMAGE) && !image.labels.contains_key(KUBERNETES) {
         return false;
     }
-    !image.tags.iter().map(String::as_str).chain(named).any(|name| is_release_name(name, image))
+    let is_listed = named.is_some_and(|name| Published::load().is_ok_and(|published| published.lists(name)));
+    !is_listed && !image.tags.iter().map(String::as_str).chain(named).any(|name| is_release_name(name, image))
 }
 
 fn is_release_name(name: &str, image: &Image) -> bool {
@@ -23,7 +25,8 @@ fn is_release_name(name: &str, image: &Image) -> bool {
     match (owner, repository) {
         ("kindest", "node") => tag.is_empty() && without_digest != name || is_release_version(tag),
         ("joinder", "node") => is_release_version(label(KUBERNETES)) && tag == format!("{}-etcd{}", label(KUBERNETES), label(ETCD)),
-        ("joinder", "etcd") => is_release_version(tag),
+        ("joinder", "release") => is_release_version(tag.split_once("-etcd").map_or(tag, |(kubernetes, _)| kubernetes)),
+        ("joinder", "etcd" | "release-etcd") => is_release_version(tag),
         _ => false,
     }
 }
@@ -52,6 +55,8 @@ mod tests {
             (&["mirror.example:5000/joinder/node:v1.38.0-rc.0-etcd3.6.16"], "v1.38.0-rc.0", false),
             (&["alias:1", "joinder/node:v1.36.3-etcd3.6.16"], "v1.36.3", false),
             (&["joinder/etcd:3.6.16"], "", false),
+            (&["joinder/release:v1.36.3-etcd3.7.4"], "v1.36.3", false),
+            (&["joinder/release:v1.37.0-alpha.1.5_0a1b"], "v1.37.0-alpha.1.5+0a1b", true),
             (&["joinder/node:mine"], "v1.36.3", true),
             (&["patched:v1.36.3"], "v1.36.3", true),
             (&["joinder/node:v1.36.3-dirty-etcd3.6.16"], "v1.36.3-dirty", true),

@@ -132,7 +132,7 @@ impl ImagePlan {
 
 /// The version of CoreDNS that this version of kubeadm uses, if known; otherwise the default.
 fn coredns_for(kubernetes: &Version) -> Result<Version, ImageError> {
-    let minor = format!("{}.{}", kubernetes.number(0), kubernetes.number(1));
+    let minor = kubernetes.minor_version().to_string();
     let known = COREDNS_FOR.iter().find(|(of, _)| *of == minor).map_or(COREDNS, |(_, coredns)| coredns);
     Version::parse("CoreDNS version", known, COREDNS)
 }

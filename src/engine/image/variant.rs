@@ -14,13 +14,15 @@ use super::find;
 use super::host::{self, Need};
 use super::locate::{Origin, What, is_archive};
 use super::plan::{full_name, key};
+use super::probe::etcd_of_kubeadm;
 use super::released::{Fetch, Files, Keep};
+use super::version::Version;
 use crate::engine::label::KUBERNETES;
 use crate::engine::{Archive, Runtime};
 use crate::sys::stop::Stop;
 
 /// Disk space for the programs and images of two releases.
-const ROOM: u64 = 2 << 30;
+pub(super) const ROOM: u64 = 2 << 30;
 /// Larger files are read from disk while they are sent.
 const SMALL: u64 = 1 << 20;
 
@@ -119,7 +121,7 @@ async fn make(
 
 /// All local files that go into a variant.
 #[derive(Debug, Default)]
-struct Sources {
+pub(super) struct Sources {
     /// Version of the release that nodes start with, `v1.36.3`.
     init: Option<String>,
     programs: Files,
@@ -130,6 +132,19 @@ struct Sources {
 }
 
 impl Sources {
+    /// The files of the release that nodes start with.
+    pub(super) async fn of_release(origin: &Origin, fetch: &Fetch<'_>) -> Result<Self, ImageError> {
+        Self::fetch(&VariantRequest { init: Some(origin.clone()), ..VariantRequest::default() }, fetch).await
+    }
+
+    /// The version of etcd that the release's kubeadm installs.
+    pub(super) async fn kubeadms_etcd(&self, stop: &Stop) -> Result<Option<Version>, ImageError> {
+        match (self.programs.get("kubeadm"), &self.init) {
+            (Some(kubeadm), Some(version)) => etcd_of_kubeadm(kubeadm, version, stop).await,
+            _ => Ok(None),
+        }
+    }
+
     async fn fetch(request: &VariantRequest, fetch: &Fetch<'_>) -> Result<Self, ImageError> {
         for path in &request.paths {
             path.from.metadata().on("read", &path.from)?;
@@ -157,7 +172,7 @@ impl Sources {
     }
 
     /// The build context: `files` is copied to `/`, `work` is used by the script.
-    fn context(&self, request: &VariantRequest) -> io::Result<Archive> {
+    pub(super) fn context(&self, request: &VariantRequest) -> io::Result<Archive> {
         let mut context = Archive::default();
         if let Some(version) = &self.init {
             context.file("/files/kind/version", 0o644, format!("{version}\n").as_bytes())?;

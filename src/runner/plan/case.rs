@@ -8,8 +8,8 @@ use serde::Deserialize;
 
 use super::{Language, Plan, Step, Task, alone, check, load};
 use crate::cluster::{Topology, TopologyError};
-use crate::engine::image::version::Version;
-use crate::engine::image::{ImageError, default_versions, find};
+use crate::engine::image::ImageError;
+use crate::engine::image::version::{Version, VersionRequest};
 use crate::expect::{Invariants, KnownBad};
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::workflow::file::{Node, Problem, decode};
@@ -100,9 +100,8 @@ pub(super) fn plan(root: &Node, whole: bool, given: Given<'_>, problems: &mut Ve
         invariants: case.invariants,
         tasks: case.tasks,
     };
-    // without a patch version, the oldest one
-    if let Some(Ok(version)) = plan.cluster.kubernetes.as_deref().map(|version| find::wanted(Some(version)))
-        && let Err(why) = plan.supported_by(&if version.ends_with('.') { version + "0" } else { version }, None)
+    if let Some(Ok(version)) = plan.cluster.kubernetes.as_deref().map(VersionRequest::parse)
+        && let Err(why) = plan.supported_by(&version.oldest(), None)
     {
         findings.wrong(&Path::default().key("cluster").key("kubernetes"), why);
     }
@@ -135,8 +134,8 @@ fn number(tasks: &mut [Task], list: &Path, last: &mut usize, names: &mut BTreeSe
 /// Checks versions and kubeadm documents, whose format the types do not check.
 fn texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
     let at = Path::default().key("cluster");
-    let kubernetes = spec.kubernetes.as_deref().and_then(|version| find::wanted(Some(version)).err());
-    let etcd = spec.etcd.version.as_deref().and_then(|version| Version::parse("etcd version", version, default_versions::ETCD).err());
+    let kubernetes = spec.kubernetes.as_deref().and_then(|version| VersionRequest::parse(version).err());
+    let etcd = spec.etcd.version.as_deref().and_then(|version| Version::etcd(version).err());
     for (at, error) in [(at.key("kubernetes"), kubernetes), (at.key("etcd").key("version"), etcd)] {
         if let Some(ImageError::Version { what, given, why, like }) = error {
             findings.wrong_with(&at, format!("{given:?} is not a {what}: {why}"), format!("write it as in {like}"));

@@ -40,7 +40,7 @@ pub struct StartMember {
     pub within: Option<Span>,
     /// How long to wait before the start. Default: not at all.
     pub delay: Option<Span>,
-    /// Switch to this version of etcd, as in `3.6.16`; `joinder build etcd-image` builds its image. Default: keep the version.
+    /// Switch to this version of etcd, as in `3.6.16`. Default: keep the version.
     pub version: Option<String>,
 }
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::StreamExt;
-use tokio::io::{DuplexStream, duplex};
+use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::io::ReaderStream;
@@ -119,6 +119,16 @@ impl Program for () {
     }
 }
 
+/// Programs that print this text, and exit with success.
+pub struct Prints(pub &'static str);
+
+#[async_trait]
+impl Program for Prints {
+    async fn run(&self, mut process: Process) -> i64 {
+        i64::from(process.output.write_all(self.0.as_bytes()).await.is_err())
+    }
+}
+
 /// An engine in memory. Clones share the same state.
 ///
 /// A call that hangs only returns an error if a [`joinder::engine::deadline::Deadline`] is used. Meant for tokio's paused time.
@@ -135,6 +145,7 @@ struct State {
     /// Each with the container that it belongs to.
     volumes: BTreeMap<String, (Volume, String)>,
     images: BTreeMap<String, (Image, Files)>,
+    registry: BTreeMap<String, Files>,
     doomed: BTreeMap<String, (i64, String)>,
     execs: Vec<Arc<Mutex<Option<i64>>>>,
     calls: Vec<Call>,
@@ -161,6 +172,11 @@ impl FakeEngine {
     /// Adds an image; its containers start with these files.
     pub fn add_image(&self, name: &str, labels: Labels, files: impl IntoIterator<Item = (String, Vec<u8>)>) {
         self.lock().add_image(name, labels, files.into_iter().collect());
+    }
+
+    /// Adds an image without labels to the registry.
+    pub fn publish(&self, name: &str, files: impl IntoIterator<Item = (String, Vec<u8>)>) {
+        self.lock().registry.insert(name.to_owned(), files.into_iter().collect());
     }
 
     /// Makes some calls fail. If several rules match, the first one applies.
@@ -416,9 +432,13 @@ impl Runtime for FakeEngine {
         })
         .await
     }
-    /// There is no registry.
     async fn pull(&self, name: &str, _progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
-        self.call("pull image", name, |_, name| Err((Fault::NotFound, format!("manifest for {name} not found")))).await
+        self.call("pull image", name, |state, name| {
+            let files = state.registry.get(name).ok_or_else(|| (Fault::NotFound, format!("manifest for {name} not found")))?;
+            state.add_image(name, Labels::new(), files.clone());
+            Ok(())
+        })
+        .await
     }
     async fn remove_image(&self, name: &str) -> Result<()> {
         self.call("remove image", name, |state, name| {

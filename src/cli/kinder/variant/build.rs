@@ -5,8 +5,8 @@ use std::str::FromStr;
 use clap::Args;
 
 use crate::cli::{Ended, Exit, InvokedAs, Signals, diag};
-use crate::engine::image::find::{node_image, reference};
-use crate::engine::image::{self, CopiedPath, ImageError, Origin, VariantRequest};
+use crate::engine::image::find::reference;
+use crate::engine::image::{self, CopiedPath, ImageError, ImageProvider, Origin, VariantRequest};
 use crate::sys::env;
 
 const VARIANT: &str = "SOURCE has the same format as VERSION in `joinder get build-artifacts`. Everything else stays as in the base image.\n\nExamples:\n  joinder build node-image-variant --image joinder/node:up --with-upgrade-artifacts image:joinder/node:v1.37.2-etcd3.6.16\n  joinder build node-image-variant --image joinder/node:mine --with-kubeadm ./_output/bin/kubeadm --with-path ./files:/kinder/files";
@@ -68,7 +68,10 @@ pub(crate) async fn build(args: VariantArgs, called: InvokedAs) -> Ended {
         let base = match (args.base_image, called) {
             (Some(base), _) => base,
             (None, InvokedAs::Kinder) => KINDS[1].to_owned(),
-            (None, InvokedAs::Joinder) => reference(&node_image(runtime.as_ref(), None, None, &signals.stop, &diag::say).await?).to_owned(),
+            (None, InvokedAs::Joinder) => {
+                let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &diag::say)?;
+                reference(&provider.node_image(None, None).await?).to_owned()
+            }
         };
         let image = if called.is_kinder() { KINDS[0] } else { IMAGE };
         let origin = |given: Option<Given>| given.and_then(|given| given.0);
