@@ -1,5 +1,5 @@
 # jq -s: the events of one run to one row, in seconds.
-# `total` is by-hand's: from the first thing made to all nodes Ready. `overhead` is in per cent: of the wall time from the
+# `total` is the time from the first thing made to all nodes Ready. `overhead` is in per cent: of the wall time from the
 # first thing made to the last join's end, what is beyond the time in which a node was being made or a kubeadm ran.
 def secs: .secs + .nanos / 1e9;
 def worked($work): map(select(.type == "worked" and .work == $work));

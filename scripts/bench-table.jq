@@ -1,4 +1,4 @@
-# jq -rs: rows of many runs to a Markdown table, medians with the least and the most, and the ratios that have a bar.
+# jq -rs: rows of many runs to a Markdown table, medians with the least and the most, and their ratios.
 def median: sort | if length % 2 == 1 then .[length / 2 | floor] else (.[length / 2 - 1] + .[length / 2]) / 2 end;
 def fixed: (. * 100 | round) as $c
   | "\(if $c < 0 then "-" else "" end)\($c | fabs / 100 | floor).\($c | fabs % 100 | if . < 10 then "0\(.)" else "\(.)" end)";
@@ -15,12 +15,11 @@ def of($tool; $order; $n; $key): map(select(.tool == $tool and .order == $order 
       + ([["node", "nodes", "init", "joins", "ready", "total", "cpu", "overhead"][] as $k | $good | map(.[$k]) | cell] | join(" | ")) + " |"))
 + [""]
 + ([$rows | map(.n) | unique[] as $n | $rows
-    | (ratio(of("joinder"; "parallel"; $n; "joins"); of("joinder"; "serial"; $n; "joins")) | select(.) | "- N=\($n), joinder's joins, parallel over serial: \(.) (with five, bar 0.65)"),
+    | (ratio(of("joinder"; "parallel"; $n; "joins"); of("joinder"; "serial"; $n; "joins")) | select(.) | "- N=\($n), joinder's joins, parallel over serial: \(.)"),
       ($rows | ratio(of("joinder"; "parallel"; $n; "total"); of("kinder"; "serial"; $n; "total")) | select(.)
-        | "- N=\($n), total, joinder over kinder: \(.) (with three, bar 0.5)"),
+        | "- N=\($n), total, joinder over kinder: \(.)"),
       ($rows | ratio(of("joinder, token"; "parallel"; $n; "total"); of("kinder"; "serial"; $n; "total")) | select(.)
-        | "- N=\($n), total, joinder by kinder's way of discovery over kinder: \(.) (with three, bar 0.75)"),
+        | "- N=\($n), total, joinder by kinder's way of discovery over kinder: \(.)"),
       ($rows | ratio(of("kinder"; "serial"; $n; "cpu"); of("joinder"; "parallel"; $n; "cpu")) | select(.)
-        | "- N=\($n), tool's CPU, kinder over joinder: \(.) (bar 10)"),
-      (["serial", "parallel"][] as $o | $rows | ratio(of("joinder"; $o; $n; "total"); of("by hand"; $o; $n; "total")) | select(.) | "- N=\($n), \($o), total, joinder over by hand: \(.)")])
+        | "- N=\($n), tool's CPU, kinder over joinder: \(.)")])
 | .[]

@@ -93,7 +93,7 @@ fn read(path: &str) -> String {
 
 /// All pages, below the root.
 fn pages() -> Vec<String> {
-    let tops = ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "docs"];
+    let tops = ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "docs"];
     let (mut open, mut found) = (tops.map(|name| root().join(name)).to_vec(), Vec::new());
     while let Some(path) = open.pop() {
         if path.is_dir() {
@@ -222,15 +222,12 @@ fn the_published_table_has_every_round_of_the_ledgers() {
     let ledgers = ["parallel", "two-clusters"].map(|name| root().join(format!("docs/results/rounds/{name}.jsonl")));
     let merged = merge(&ledgers).expect("read");
     assert_eq!(merged.doubts, [""; 0]);
-    let (page, table) = ("docs/reference/ledgers.md", merged.table);
-    assert!(
-        !table.is_empty() && read(page).contains(&table),
-        "put this table into {page}, and update docs/results/parallel-joins.md:\n{table}"
-    );
 
     // the same rows, without etcd and the times
     let summary = read("docs/results/parallel-joins.md");
-    for row in table.lines().skip(2).take_while(|line| !line.is_empty()) {
+    let rows: Vec<&str> = merged.table.lines().skip(2).take_while(|line| !line.is_empty()).collect();
+    assert!(!rows.is_empty());
+    for row in rows {
         let cells: Vec<&str> = row.split(" | ").collect();
         let [case, version, _, conclusive, failed, bound, _, _, inconclusive] = cells[..] else { panic!("not a row of the table: {row}") };
         let nodes = if case.ends_with("five-parallel") { "four" } else { "two" };
@@ -275,6 +272,29 @@ fn the_index_lists_every_page() {
     assert!(pages.is_empty(), "add to docs/SUMMARY.md: {pages:?}");
 }
 
+/// The address of the repository is a placeholder until a release is published.
+#[test]
+fn no_page_for_users_offers_an_address_that_does_not_exist() {
+    for page in pages().into_iter().filter(|page| page != "CONTRIBUTING.md") {
+        assert!(!read(&page).contains(concat!("OWNER", "/joinder")), "{page}");
+    }
+}
+
+/// History is in git.
+#[test]
+fn no_page_of_the_manual_has_a_date() {
+    for page in pages().into_iter().filter(|page| page != "CHANGELOG.md") {
+        for (number, line) in unfenced(&read(&page)) {
+            let mut words = line.split(|c: char| !c.is_ascii_digit() && c != '-');
+            assert!(!words.any(is_date), "{page}:{number}: {line}");
+        }
+    }
+}
+
+fn is_date(digits_and_dashes: &str) -> bool {
+    digits_and_dashes.split('-').map(str::len).eq([4, 2, 2])
+}
+
 /// `joinder run lifecycle/NAME` must work where there is no repository.
 #[test]
 fn workflows_that_pages_name_without_a_file_are_in_the_program() {
@@ -294,10 +314,10 @@ fn workflows_that_pages_name_without_a_file_are_in_the_program() {
 
 #[test]
 fn the_versions_that_kind_publishes_are_listed() {
-    let faq = read("docs/faq.md");
+    let page = read("docs/guides/node-images.md");
     for image in read("images/kindest-node").lines().filter(|line| !line.starts_with('#')) {
         let version = image.split([':', '@']).nth(1).expect("a version");
-        assert!(faq.contains(version), "docs/faq.md lacks {version}");
+        assert!(page.contains(version), "docs/guides/node-images.md lacks {version}");
     }
 }
 

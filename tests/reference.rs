@@ -15,7 +15,7 @@ const FAULTS_HEAD: &str = "# Faults
 
 <!-- Made from the comments in src/fault: JOINDER_UPDATE=1 cargo test --test reference -->
 
-What can be broken on purpose while a task of a [workflow](../workflows.md) runs. [How faults work](fault-injection.md) explains triggers, proofs and verdicts.
+What can be broken on purpose while a task of a [workflow](../workflows.md) runs. See also [how faults are injected](fault-injection.md).
 ";
 
 const HEAD: &str = "# Steps

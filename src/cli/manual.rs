@@ -107,16 +107,24 @@ mod tests {
             let _ = write!(text, "\n| argument | means | default |\n|---|---|---|\n{}", args.concat());
         }
         if let Some(more) = command.get_after_help() {
-            let more = more.to_string();
-            let (words, examples) = more.split_once("Examples:\n").unwrap_or((&more, ""));
-            if !words.trim().is_empty() {
-                let _ = write!(text, "\n{}\n", words.trim());
-            }
-            if !examples.is_empty() {
-                let lines: Vec<&str> = examples.lines().map(str::trim).collect();
-                let _ = write!(text, "\n```sh\n{}\n```\n", lines.join("\n"));
-            }
+            text.extend(more.to_string().split("\n\n").map(paragraph));
         }
+    }
+
+    /// A paragraph of the help: its text, then its indented lines as commands.
+    fn paragraph(help: &str) -> String {
+        let (commands, words): (Vec<&str>, Vec<&str>) =
+            help.lines().filter(|line| *line != "Examples:").partition(|line| line.starts_with("  "));
+        let commands: Vec<&str> = commands.into_iter().map(str::trim).collect();
+
+        let mut text = String::new();
+        if !words.is_empty() {
+            let _ = write!(text, "\n{}\n", words.join("\n"));
+        }
+        if !commands.is_empty() {
+            let _ = write!(text, "\n```sh\n{}\n```\n", commands.join("\n"));
+        }
+        text
     }
 
     fn row(arg: &clap::Arg) -> String {

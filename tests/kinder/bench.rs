@@ -39,8 +39,7 @@ fn bench(rig: &Rig, args: &[&str]) -> Ran {
         .env("OUT", rig.path("out"))
         .env("NODES", "3")
         .env("ORDERS", "parallel")
-        .env_remove("IMAGE")
-        .env_remove("BY_HAND");
+        .env_remove("IMAGE");
     Ran::of(command.output().expect("it starts"))
 }
 

@@ -1,4 +1,4 @@
-//! docs/reference/kinder.md: each row is held by a test or a fixture that is there.
+//! `compatibility.md`: each row is held by a test or a fixture that is there.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -32,7 +32,7 @@ fn there() -> BTreeSet<String> {
 #[test]
 fn every_row_names_what_holds_it() {
     let there = there();
-    let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/kinder.md")).expect("there");
+    let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kinder/compatibility.md")).expect("there");
     let mut rows = 0;
     // other tables have other columns
     let mut is_one = false;

@@ -1,5 +1,5 @@
 //! May the next control plane join now ([`advise`]), and how will joins end ([`predict`])? Both follow kubeadm's and etcd's rules by
-//! version, from what was seen of a cluster. Pure. `docs/reference/predictions.md` lists what was predicted and what happened.
+//! version, from what was seen of a cluster. Pure. `docs/reference/predictions.md` lists the rules and some predictions.
 
 mod advice;
 mod prediction;

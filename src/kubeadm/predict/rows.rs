@@ -1,4 +1,4 @@
-//! Compares the rows of `docs/reference/predictions.md` with the predictions.
+//! Tests of the predictions, and the tables of `docs/reference/predictions.md`.
 
 use std::time::Duration;
 
@@ -59,37 +59,77 @@ fn situations() -> Vec<(&'static str, Before)> {
     ]
 }
 
-/// Predictions that were corrected when they had been run: name, kubeadm, and what was predicted before.
-const WAS: &[(&str, &str, &str)] = &[];
+/// The workflow in `workflows/oracle` that runs each situation, with its case.
+const WORKFLOWS: [(&str, &str); 17] = [
+    ("one", "healthy --case voters=1"),
+    ("three", "healthy --case voters=3"),
+    ("three-one-down", "one-down --case voters=3"),
+    ("four-one-down", "one-down --case voters=4"),
+    ("five-one-down", "one-down --case voters=5"),
+    ("five-two-down", "two-down --case voters=5"),
+    ("three-two-down", "two-down --case voters=3"),
+    ("stale-learner", "stale-learner --case limit=1"),
+    ("stale-learner-of-two", "stale-learner --case limit=2"),
+    ("own-unnamed", "own-unnamed"),
+    ("own-learner", "own-learner --case row=own-learner"),
+    ("own-learner-behind", "own-learner --case row=own-learner-behind"),
+    ("own-learner-of-three", "own-learner --case row=own-learner-of-three"),
+    ("own-voter", "own-voter --case leader=same"),
+    ("own-voter-new-leader", "own-voter --case leader=new"),
+    ("no-space", "no-space"),
+    ("queue", "queue"),
+];
+
+fn table_of_rules() -> String {
+    let rows = RULES.map(|rule| format!("| `{}` | {} | {} |\n", rule.id, rule.says, rule.source));
+
+    format!("| rule | says | source |\n|---|---|---|\n{}", rows.concat())
+}
+
+fn table_of_situations() -> String {
+    let mut rows = vec![
+        "| situation | before the join | kubeadm 1.36.3 | kubeadm 1.34.4 | `joinder run oracle/…` |\n".to_owned(),
+        "|---|---|---|---|---|\n".to_owned(),
+    ];
+
+    for (name, before) in situations() {
+        let [new, old] =
+            [NEW, OLD].map(|(kubeadm, etcd)| describe(&Before { kubeadm: kubeadm.into(), etcd: etcd.into(), ..before.clone() }));
+        let (_, workflow) = WORKFLOWS.iter().find(|(situation, _)| *situation == name).expect(name);
+        rows.push(format!("| {name} | {before} | {new} | {old} | `{workflow}` |\n"));
+    }
+
+    rows.concat()
+}
+
+/// The prediction, and the rules that decide it.
+fn describe(before: &Before) -> String {
+    let prediction = predict(before).expect("a prediction");
+    let rules: Vec<&str> = prediction.rules.iter().map(|rule| rule.id).collect();
+
+    if rules.is_empty() { prediction.to_string() } else { format!("{prediction} ({})", rules.join(", ")) }
+}
+
+/// Replaces the table whose first line begins with `head`.
+fn replace_table(page: &str, head: &str, table: &str) -> String {
+    let start = page.find(head).expect("a table");
+    let end = start + page[start..].find("\n\n").expect("its end") + 1;
+
+    format!("{}{table}{}", &page[..start], &page[end..])
+}
 
 #[test]
-fn the_document_says_what_is_predicted_and_nothing_else() {
+fn the_page_has_the_rules_and_their_predictions() {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/predictions.md");
-    let document = std::fs::read_to_string(&path).expect("docs/reference/predictions.md");
-    let mut wanted = Vec::new();
-    for (name, before) in situations() {
-        for (kubeadm, etcd) in [NEW, OLD] {
-            let before = Before { kubeadm: kubeadm.into(), etcd: etcd.into(), ..before.clone() };
-            let prediction = predict(&before).expect(name);
-            let rules: Vec<&str> = prediction.rules.iter().map(|rule| rule.id).collect();
-            let was = WAS.iter().find(|(row, of, _)| (*row, *of) == (name, kubeadm));
-            let was = was.map(|(_, _, was)| format!("; was: {was}")).unwrap_or_default();
-            let rules = if rules.is_empty() { "-".to_owned() } else { rules.join(", ") };
-            wanted.push(format!("| {name} | {kubeadm}, {etcd} | {before} | {rules} | {prediction}{was} | "));
-        }
-    }
-    let rows: Vec<&str> = document.lines().filter(|line| line.contains("| v1.")).collect();
-    for (line, wanted) in rows.iter().zip(&wanted) {
-        assert!(line.starts_with(wanted.as_str()), "docs/reference/predictions.md has\n{line}\nwhere this is predicted\n{wanted}");
-        let cells: Vec<&str> = line.trim_matches('|').split(" | ").map(str::trim).collect();
-        assert_eq!(cells.len(), 8, "{line}");
-        let (seen, date) = (cells[5], cells[7]);
-        assert_eq!(seen == "not run", date == "-", "what was run has a date: {line}");
-    }
-    assert_eq!(rows.len(), wanted.len(), "docs/reference/predictions.md has {} rows; these are all:\n{}", rows.len(), wanted.join("\n"));
-    for rule in RULES {
-        let line = format!("| `{}` | {} | {} |", rule.id, rule.says, rule.source);
-        assert!(document.contains(&line), "docs/reference/predictions.md lacks\n{line}");
+    let page = std::fs::read_to_string(&path).expect("the page");
+
+    let wanted = replace_table(&page, "| rule |", &table_of_rules());
+    let wanted = replace_table(&wanted, "| situation |", &table_of_situations());
+
+    if crate::sys::env::var("JOINDER_UPDATE").is_some() {
+        std::fs::write(&path, &wanted).expect("written");
+    } else {
+        assert!(page == wanted, "{} is out of date: JOINDER_UPDATE=1 cargo test --lib predict. Run what has changed", path.display());
     }
 }
 
