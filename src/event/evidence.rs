@@ -24,12 +24,12 @@ pub enum Evidence {
         outcome: Outcome,
         /// How many nodes failed to join, if that is the only reason why the step failed.
         failed_joins: Option<usize>,
-        /// The errors that the step's error consists of; empty in events of earlier versions.
+        /// The errors that the step's error consists of; empty in events of joinder 0.2.0 and older.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         failures: Vec<StepFailure>,
         /// Version of Kubernetes in the nodes, for `when` and `knownBad`; `None` without Kubernetes.
         kubernetes: Option<String>,
-        /// Version of etcd in the nodes; `None` if it is not known, and in events of earlier versions.
+        /// Version of etcd in the nodes; `None` if it is not known, and in events of joinder 0.2.0 and older.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         etcd: Option<String>,
         /// What happens from this time on belongs to the task.

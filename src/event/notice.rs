@@ -31,7 +31,7 @@ pub enum Notice {
     InitialCluster {
         /// Its `--initial-cluster`, each entry as `NAME=URL`.
         entries: Vec<String>,
-        /// Its `--name`; `None` in events of earlier versions.
+        /// Its `--name`; `None` in events of joinder 0.2.0 and older.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         name: Option<String>,
     },

@@ -96,7 +96,7 @@ pub fn address_of(url: &str) -> Option<Ipv4Addr> {
 pub struct MemberStatus {
     /// The member that answered.
     pub id: MemberId,
-    /// Its cluster's id, hexadecimal like member ids; 0 in events of earlier versions.
+    /// Its cluster's id, hexadecimal like member ids; 0 if the event lacks it.
     #[serde(default)]
     pub cluster: MemberId,
     /// The member that it considers the leader; 0 if none.

@@ -3,7 +3,7 @@
 use crate::sys::words;
 
 words! {
-    /// A named part of a node's join (docs/workflows.md has a table of them).
+    /// A named part of a node's join.
     #[derive(PartialOrd, Ord)]
     SpanKind {
         /// The whole join: from kubeadm's start until the Node object is Ready.

@@ -104,7 +104,7 @@ pub struct Judgement {
 }
 
 impl Judgement {
-    /// The verdict on an invariant in a record of an earlier version: what such a record lacks is not applicable.
+    /// The verdict on an invariant in a record of joinder 0.2.0 or older: what such a record lacks is not applicable.
     #[must_use]
     pub fn of_old_record(self) -> Self {
         if self.verdict == Verdict::Inconclusive { Self { verdict: Verdict::NotApplicable, ..self } } else { self }

@@ -48,7 +48,7 @@ pub enum Event {
         of: usize,
         /// Its name, unique in the run and the same in each run: the file name without extension, and the matrix values.
         case: String,
-        /// The language version of its file: 1 is kinder's. Missing in events of earlier versions, which only had 2.
+        /// The language version of its file: 1 is kinder's. 2 if the event lacks it.
         #[serde(default = "joinders")]
         language: u32,
         /// Its matrix values, in the order of the file.
@@ -63,7 +63,7 @@ pub enum Event {
         summary: String,
         /// Its tasks in order, those of a group after the group.
         tasks: Vec<TaskPlan>,
-        /// The round of this case, from 1; 0 in events of earlier versions.
+        /// The round of this case, from 1; 0 if the event lacks it.
         #[serde(default)]
         round: u32,
         /// The maximum number of rounds.
@@ -81,7 +81,7 @@ pub enum Event {
         kubernetes: String,
         /// Version of etcd in the image.
         etcd: String,
-        /// Further facts that verdicts need; empty in events of earlier versions.
+        /// Further facts that verdicts need; empty in format 3.
         #[serde(default)]
         plan: CasePlan,
     },
@@ -150,7 +150,7 @@ pub enum Event {
         node: String,
         /// Its fixed address.
         address: Ipv4Addr,
-        /// Its role; `None` in events of earlier versions.
+        /// Its role; `None` in format 3.
         #[serde(default)]
         role: Option<Role>,
     },
@@ -358,7 +358,7 @@ pub struct CasePlan {
     pub cluster: String,
     /// How many learners etcd allows at a time.
     pub max_learners: usize,
-    /// What the time limits were multiplied with (`--patience`); 0 in events of earlier versions, which did not.
+    /// What the time limits were multiplied with (`--patience`); 0 in format 3, which has no such factor.
     #[serde(default)]
     pub patience: u32,
     /// Programs that the user provided instead of those in the image: `kubeadm`, `kubelet`, `etcd`.
@@ -366,8 +366,8 @@ pub struct CasePlan {
     /// Whether the user named an image that is not a release, so that its versions do not say which bugs it has.
     #[serde(default)]
     pub own_image: bool,
-    /// Whether an inconclusive invariant lacks evidence that joinder tried to collect. In events of earlier versions, it may as well have
-    /// had nothing to judge.
+    /// Whether an inconclusive invariant lacks evidence that joinder tried to collect. In events of joinder 0.2.0 and older, it
+    /// may as well have had nothing to judge.
     #[serde(default)]
     pub requires_evidence: bool,
     /// The workflow of this case, with imports, variables and matrix resolved. It can be read like a file and gives the same plan.

@@ -146,7 +146,7 @@ impl Case {
         if recorded.name.starts_with(KNOWN_BAD) {
             return None;
         }
-        // earlier versions of joinder collected more evidence after the end of the window
+        // a record may have more evidence after the end of the window
         if self.running.get(&index).is_some_and(|task| task.assessed < task.evidence.len()) {
             self.assess(index, state);
         }
@@ -227,7 +227,7 @@ impl RunningTask {
     }
 }
 
-/// Earlier versions collected more evidence after the end of the window. An expectation that had passed by then stays passed, except
+/// A record may have more evidence after the end of the window. An expectation that had passed by then stays passed, except
 /// `staleReads`, which counts the reads made for it.
 fn keep_earlier_passes(earlier: Option<Assessment>, mut assessment: Assessment) -> Assessment {
     let earlier = earlier.into_iter().flat_map(|earlier| earlier.judgements);
@@ -242,7 +242,7 @@ fn keep_earlier_passes(earlier: Option<Assessment>, mut assessment: Assessment) 
     assessment
 }
 
-/// Earlier versions recorded one error for all failed joins of a step: each of their nodes gets it.
+/// Events of joinder 0.2.0 and older have one error for all failed joins of a step: each of their nodes gets it.
 fn split_failed_joins(step: &mut StepEnd, assessment: &Assessment) {
     if let Some(reason) = step.outcome.reason().filter(|_| step.failed_joins == Some(assessment.residues.len())) {
         step.failures = assessment.residues.keys().map(|node| StepFailure { node: Some(node.clone()), reason: reason.clone() }).collect();

@@ -301,7 +301,7 @@ fn the_documentation_has_what_each_invariant_says_of_itself() {
     assert!(text == new || std::env::var_os("JOINDER_UPDATE").is_some(), "out of date: JOINDER_UPDATE=1 cargo test --test invariants");
 }
 
-/// A run tells some hundred events a second. What is kept must not make the later ones dearer: measured, 20 µs each in a debug build.
+/// A run has some hundred events a second. What is kept must not slow down the later ones.
 #[test]
 fn a_long_run_is_heard_in_no_time() {
     let told = recorded();
@@ -316,7 +316,7 @@ fn a_long_run_is_heard_in_no_time() {
             heard += 1;
         }
     }
-    // a hundred times of what was measured: the machine may be busy
+    // a hundred times what a debug build needs, because the machine may be busy
     let each = Stamp::now().since(began) / heard;
     assert!(each < Duration::from_millis(2), "{each:?} an event");
 }

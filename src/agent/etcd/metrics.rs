@@ -71,7 +71,7 @@ fn p99(buckets: &[(f64, u64)], all: u64) -> Option<f64> {
 mod tests {
     use super::*;
 
-    /// From etcd 3.6.16, started by kubeadm 1.36.3 as a single member. The lines about peers were added by hand, as etcd writes them.
+    /// From etcd 3.6.16, started by kubeadm 1.36.3 as a single member. The lines about peers are synthetic, in the form that etcd writes.
     const TEXT: &str = include_str!("metrics.txt");
 
     #[test]

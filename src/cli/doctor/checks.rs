@@ -13,7 +13,7 @@ const GIB: u64 = 1 << 30;
 /// Free memory fell by 2.5 GB while three control planes joined. The measurements for this and the values below are in
 /// docs/results/performance.md.
 const MEMORY_PER_NODE: u64 = 850 * MIB;
-/// A node's files take less than 10 MB (docs/results/performance.md), but etcd allocates two write-ahead log segments of 64 MB in advance
+/// A node's files are little more than joinder's program, but etcd allocates two write-ahead log segments of 64 MB in advance
 /// (`SegmentSizeBytes` and its file pipeline), and logs and events need space too.
 const DISK_PER_NODE: u64 = 200 * MIB;
 /// A node's systemd, containerd, kubelet and pods used 24; the limit applies to all processes of root together.

@@ -13,7 +13,7 @@ use crate::workflow::Residue;
 
 /// Extra time that a join may take on a busy machine, in addition to kubeadm's own waits.
 const ORDINARY: Duration = Duration::from_secs(150);
-/// The longest that a learner held the slot, etcd's 5 s included: 25.4 s for three, 12.4 s for one (docs/results/parallel-joins.md).
+/// The longest that a learner holds the slot, etcd's 5 s included: a little more than the waits in docs/results/parallel-joins.md.
 const SLOT_MOST: Duration = Duration::from_secs(15);
 /// The shortest, without etcd's 5 s: a member that starts immediately.
 const SLOT_LEAST: Duration = Duration::from_secs(1);
