@@ -204,8 +204,11 @@ fn every_shown_run_of_an_example_can_be_planned() {
     let texts: String = pages().iter().map(|page| read(page)).collect();
     let ends = |text: &str| text.find(['`', '\n']).into_iter().chain(text.find(" #")).chain(text.find(" &")).min().unwrap_or(text.len());
     let commands: BTreeSet<&str> = texts.match_indices("joinder run ").map(|(at, _)| &texts[at..at + ends(&texts[at..])]).collect();
-    let commands: Vec<&str> =
-        commands.into_iter().filter(|command| FOLDERS.iter().any(|folder| command[12..].starts_with(folder))).collect();
+    // a command that ends with an ellipsis is the head of a column
+    let commands: Vec<&str> = commands
+        .into_iter()
+        .filter(|command| !command.ends_with('…') && FOLDERS.iter().any(|folder| command[12..].starts_with(folder)))
+        .collect();
     assert!(commands.len() > 30, "{commands:?}");
     for command in commands {
         let mut args: Vec<&str> = command.split_whitespace().skip(1).collect();
