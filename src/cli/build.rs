@@ -14,7 +14,7 @@ use crate::sys::env;
     after_help = "Examples:\n  joinder build node-image\n  joinder build node-image --kubernetes v1.37.2 --etcd-version 3.7.3\n  joinder build node-image --kubernetes ./_output/bin --etcd ./bin"
 )]
 pub(super) struct NodeImageArgs {
-    /// Kubernetes version, built from its Go modules, or a folder with the binaries
+    /// Kubernetes version, downloaded or else compiled, or a folder with the binaries
     #[arg(long, value_name = "VERSION|DIR", default_value = default_versions::KUBERNETES)]
     kubernetes: Source,
     /// etcd version, built from its Go modules

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# by-design: etcd-io/etcd#13148
+# by-design: no report known
 # good: kubernetes v1.36.3
 #
 # With `max-learners: 2` two nodes can be added at once. The list of members that kubeadm writes into etcd's manifest is that of its

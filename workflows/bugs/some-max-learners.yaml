@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
-# by-design: etcd-io/etcd#13148
+# by-design: no report known
 # good: kubernetes v1.36.3
 #
 # `max-learners: 2` is in force on the first member only, as when the flag is set in one manifest by hand. cp2's member, with etcd's
