@@ -54,7 +54,7 @@ impl Cluster {
         for (component, tag) in COMPONENTS.map(|component| (component, kubernetes)).into_iter().chain(etcd) {
             let pod = self.pod(component, &name).await?;
             let image = pod["status"]["containerStatuses"][0]["image"].as_str().unwrap_or_default();
-            if !image.ends_with(&format!(":{tag}")) {
+            if !has_tag(image, tag) {
                 return Err(format!("{component} still runs {image:?}"));
             }
         }
@@ -100,6 +100,11 @@ impl Kubelet {
     }
 }
 
+/// A CI build has `+` in its version. Tags cannot have that, so kubeadm writes `_`.
+fn has_tag(image: &str, version: &str) -> bool {
+    image.ends_with(&format!(":{}", version.replace('+', "_")))
+}
+
 fn pod_is_ready(pod: &Value, kubelet: Option<Kubelet>) -> Result<(), String> {
     let conditions = pod["status"]["conditions"].as_array().map(Vec::as_slice).unwrap_or_default();
     let Some(ready) = conditions.iter().find(|condition| condition["type"] == "Ready" && condition["status"] == "True") else {
@@ -129,6 +134,14 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn the_image_of_a_ci_build_has_its_version() {
+        let image = "registry.k8s.io/kube-apiserver:v1.37.0-rc.0.12_0123456789abcd";
+
+        assert!(has_tag(image, "v1.37.0-rc.0.12+0123456789abcd"));
+        assert!(!has_tag(image, "v1.37.0-rc.0.12+fedcba98765432") && !has_tag(image, "v1.37.0"));
+    }
 
     #[test]
     fn a_pod_is_ready_when_it_says_so() {
