@@ -12,6 +12,8 @@ use tokio::task::JoinSet;
 use super::alone;
 use super::load_balancer::LoadBalancer;
 use super::network;
+use super::pod_routes::pod_network;
+use super::pod_subnet::PodRanges;
 use super::running::{Cluster, CreateError, Secrets, etcd_tag};
 use super::skew;
 use super::topology::{Images, NodePlace, Topology};
@@ -72,7 +74,8 @@ pub async fn create(creation: &Creation<'_>) -> Result<Cluster, CreateError> {
     let secrets = Secrets::random()?;
     let subnet = network::create(runtime.as_ref(), &topology.name, topology.subnet, label::with_role(labels.clone(), "network")).await?;
     let authority = topology.etcd.as_ref().map(|_| alone::authority(&topology.name)).transpose()?;
-    let maker = Maker { creation, labels: &labels, subnet, authority: authority.as_ref(), role: None };
+    let pod_ranges = topology.pod_ranges(Some(subnet), &PodRanges::new())?;
+    let maker = Maker { creation, labels: &labels, subnet, pod_ranges: &pod_ranges, authority: authority.as_ref(), role: None };
 
     let ports = free_ports(topology.nodes.len() + 1).await?;
     let mut making = JoinSet::new();
@@ -107,6 +110,7 @@ pub async fn create(creation: &Creation<'_>) -> Result<Cluster, CreateError> {
         secrets,
         starts: Arc::default(),
         absent: Vec::new(),
+        pod_ranges,
         load_balancer: balancer.map(|(balancer, _)| Arc::new(balancer)),
         external_etcd,
     })
@@ -124,6 +128,7 @@ pub(super) struct Maker<'a> {
     pub(super) creation: &'a Creation<'a>,
     pub(super) labels: &'a Labels,
     pub(super) subnet: Subnet,
+    pub(super) pod_ranges: &'a PodRanges,
     /// Signs certificates if the cluster is etcd alone.
     pub(super) authority: Option<&'a Authority>,
     /// The role in the label, for nodes that do not belong to the cluster. Default: the node's own.
@@ -139,7 +144,7 @@ impl Maker<'_> {
         let Creation { topology, images, overrides, runtime, events, stop, .. } = *self.creation;
         let mut labels = self.labels_of(self.role.unwrap_or(place.role.as_str()));
         labels.insert(label::INDEX.into(), place.index.to_string());
-        let others = topology.nodes.iter().filter(|n| n.index != place.index).map(|n| (n.index, n.address(self.subnet)));
+        let nodes: Vec<_> = topology.nodes.iter().map(|node| (node.index, node.address(self.subnet))).collect();
         let address = place.address(self.subnet);
         let mut plan = NodePlan {
             name: place.name.clone(),
@@ -147,7 +152,7 @@ impl Maker<'_> {
             index: place.index,
             address,
             gateway: self.subnet.host(1),
-            others: others.collect(),
+            pods: pod_network(place.index, &nodes, self.pod_ranges),
             container: ContainerSpec {
                 name: place.name.clone(),
                 image: images.node.clone(),

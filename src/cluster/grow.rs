@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures_util::future::try_join_all;
 use tokio::task::JoinSet;
 
 use super::create::{Creation, Maker, free_ports, of_their_own};
+use super::pod_subnet::{PodRanges, PodSubnet};
 use super::running::{Cluster, CreateError, Secrets, etcd_tag};
 use super::topology::{NodePlace, Settings, Topology};
-use crate::cluster::node::{Node, NodeError, Role, path};
+use crate::cluster::node::{Node, Role, path};
 use crate::engine::api::Subnet;
 
 impl Cluster {
@@ -19,7 +19,9 @@ impl Cluster {
     /// The first error, after all other work has ended. Nodes that were made still exist, with the run's label.
     pub async fn grow(&self, creation: &Creation<'_>, places: &[NodePlace]) -> Result<Self, CreateError> {
         let labels = creation.labels();
-        let maker = Maker { creation, labels: &labels, subnet: Subnet::of(self.first().address), authority: None, role: None };
+        let subnet = Subnet::of(self.first().address);
+        let pod_ranges = creation.topology.pod_ranges(Some(subnet), &self.pod_ranges)?;
+        let maker = Maker { creation, labels: &labels, subnet, pod_ranges: &pod_ranges, authority: None, role: None };
         let ports = free_ports(places.len()).await?;
         let mut making = JoinSet::new();
         for (place, port) in places.iter().zip(ports) {
@@ -30,7 +32,8 @@ impl Cluster {
         grown.nodes.extend(made.into_iter().map(|(node, _)| Arc::new(node)));
         grown.skew.extend(of_their_own(places));
         grown.nodes.sort_by_key(|node| node.index);
-        grown.route().await?;
+        grown.route_pods(&pod_ranges).await?;
+        grown.pod_ranges = pod_ranges;
         Ok(grown)
     }
 
@@ -43,7 +46,9 @@ impl Cluster {
         let index = u8::try_from(Topology::MOST_NODES).unwrap_or(u8::MAX);
         let place = NodePlace { name: name.clone(), role: Role::ControlPlane, index, version: None };
         let labels = creation.labels();
-        let maker = Maker { creation, labels: &labels, subnet: Subnet::of(self.first().address), authority: None, role: Some(role) };
+        let subnet = Subnet::of(self.first().address);
+        let pod_ranges = PodSubnet::default().assign(&[index], Some(subnet), &PodRanges::new())?;
+        let maker = Maker { creation, labels: &labels, subnet, pod_ranges: &pod_ranges, authority: None, role: Some(role) };
         let (node, host_port) = maker.node(&place, free_ports(1).await?[0])?.await?;
         let kubernetes = node.read(path::VERSION).await?;
         Ok(Self {
@@ -58,6 +63,7 @@ impl Cluster {
             secrets: Secrets::random()?,
             starts: Arc::default(),
             absent: Vec::new(),
+            pod_ranges,
             load_balancer: None,
             external_etcd: None,
         })
@@ -79,14 +85,5 @@ impl Cluster {
         let own = others.map(|node| (node.name.clone(), self.kubeadm_on(&node.name).to_owned()));
         let skew = own.filter(|(_, version)| version != kubernetes).collect();
         Self { skew, kubernetes: kubernetes.to_owned(), etcd_tag: etcd.map(etcd_tag), ..self.clone() }
-    }
-
-    /// Sets the routes to all other nodes' pods on every node.
-    async fn route(&self) -> Result<(), NodeError> {
-        let routed = self.nodes.iter().map(|node| {
-            let others: Vec<_> = self.nodes.iter().filter(|o| o.index != node.index).map(|o| (o.index, o.address)).collect();
-            async move { node.route(&others).await }
-        });
-        try_join_all(routed).await.map(drop)
     }
 }

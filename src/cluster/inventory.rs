@@ -174,6 +174,7 @@ pub async fn attach(runtime: &Arc<dyn Runtime>, name: &str, limit: Duration) -> 
         secrets: Secrets::default(),
         starts: Arc::default(),
         absent,
+        pod_ranges: BTreeMap::new(),
         load_balancer,
         external_etcd,
     })

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use thiserror::Error;
 
 use super::load_balancer::LoadBalancer;
+use super::pod_subnet::{PodRanges, PodSubnetError};
 use super::topology::Settings;
 use crate::agent::pki::PkiError;
 use crate::cluster::node::{Node, NodeError, Role};
@@ -38,6 +39,8 @@ pub struct Cluster {
     pub starts: Arc<Mutex<BTreeMap<String, Start>>>,
     /// Its nodes that were not running when joinder connected to it.
     pub absent: Vec<Absent>,
+    /// The range of each node's pods; empty if joinder has only connected to the cluster.
+    pub(super) pod_ranges: PodRanges,
     pub(super) load_balancer: Option<Arc<LoadBalancer>>,
     /// URL of an external etcd.
     pub external_etcd: Option<String>,
@@ -161,6 +164,9 @@ pub enum CreateError {
     /// A node did not start.
     #[error(transparent)]
     Node(#[from] NodeError),
+    /// The pods' subnet has no range for each node.
+    #[error(transparent)]
+    PodSubnet(#[from] PodSubnetError),
     /// Certificates could not be made.
     #[error(transparent)]
     Pki(#[from] PkiError),

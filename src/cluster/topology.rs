@@ -7,6 +7,7 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::pick::means;
+use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
 use crate::cluster::node::Role;
 use crate::engine::api::Subnet;
 use crate::sys::wait::patience;
@@ -68,6 +69,8 @@ pub struct Topology {
     pub load_balancer: bool,
     /// A custom subnet.
     pub subnet: Option<Subnet>,
+    /// Where the pods' addresses come from.
+    pub pod_subnet: PodSubnet,
     /// How joining nodes find the cluster.
     pub discovery: Discovery,
     /// etcd alone, without Kubernetes.
@@ -290,14 +293,14 @@ impl Topology {
             discovery: spec.timeouts.discovery.map(|limit| limit.0),
             etcd_args: args(spec, patience()),
         };
-        Ok(Self { name, nodes, load_balancer, subnet, discovery: spec.discovery, etcd, kubeadm, extras: Extras::default(), warnings })
+        Ok(Self { name, nodes, load_balancer, subnet, discovery: spec.discovery, etcd, kubeadm, warnings, ..Self::default() })
     }
 
     /// Scales to this many nodes of each role. New nodes get the next indexes, the highest numbers are removed. Returns the topology with
     /// the new nodes and without the removed ones, then the new nodes.
     ///
     /// # Errors
-    /// No control plane, too many nodes, or names that are too long.
+    /// No control plane, too many nodes, names that are too long, or too few ranges for pods.
     pub fn resized(&self, control_planes: u8, workers: u8) -> Result<(Self, Vec<NodePlace>), TopologyError> {
         if control_planes == 0 {
             return Err(TopologyError::no_control_plane());
@@ -326,7 +329,19 @@ impl Topology {
         }
         nodes.extend(new.iter().cloned());
         nodes.sort_by_key(|n| n.index);
-        Ok((Self { nodes, ..self.clone() }, new))
+
+        let resized = Self { nodes, ..self.clone() };
+        resized.pod_ranges(self.subnet, &PodRanges::new()).map_err(|error| TopologyError::new("kubeadm", error.to_string()))?;
+        Ok((resized, new))
+    }
+
+    /// The range of each node's pods. `network`: the nodes' own, if it is known. Nodes in `existing` keep their ranges.
+    ///
+    /// # Errors
+    /// If the pods' subnet is unusable, or too small.
+    pub fn pod_ranges(&self, network: Option<Subnet>, existing: &PodRanges) -> Result<PodRanges, PodSubnetError> {
+        let indexes: Vec<u8> = self.nodes.iter().map(|node| node.index).collect();
+        self.pod_subnet.assign(&indexes, network, existing)
     }
 
     /// How many nodes have this role.

@@ -8,10 +8,10 @@ use rustls::pki_types::pem::PemObject;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
-use super::overrides::KubeadmOverrides;
+use super::overrides::{ALLOCATE_NODE_CIDRS, KubeadmOverrides};
 use super::policy::Policy;
 use crate::cluster::node::path;
-use crate::cluster::{Secrets, Settings};
+use crate::cluster::{PodSubnet, Secrets, Settings};
 use crate::event::Limits;
 
 /// Preflight errors that a container cannot avoid.
@@ -59,15 +59,14 @@ pub fn init(shared: &Shared, policy: &Policy, node: &str, address: Ipv4Addr) -> 
         "clusterName": shared.name,
         "kubernetesVersion": shared.kubernetes,
         "controlPlaneEndpoint": shared.endpoint,
-        "networking": {"podSubnet": "10.244.0.0/16"},
+        "networking": {"podSubnet": PodSubnet::default().pods.to_string()},
         "apiServer": {"certSANs": ["localhost", "127.0.0.1"]},
     });
     // on a slow machine, both would give up their lease and restart; after a restart they wait until the old lease ends, so it stays short
     let (lease, renewal) = (format!("{}s", 15 * shared.patience.min(4)), format!("{}s", 10 * shared.patience.min(4)));
     let leases = [("leader-elect-lease-duration", &*lease), ("leader-elect-renew-deadline", &*renewal)];
     let leases = if shared.patience > 1 { &leases[..] } else { &[] };
-    // joinder gives each node's pods a range, and routes it; the controller would choose others
-    cluster["controllerManager"]["extraArgs"] = args(policy, &[&[("allocate-node-cidrs", "false")], leases].concat());
+    cluster["controllerManager"]["extraArgs"] = args(policy, &[&[(ALLOCATE_NODE_CIDRS, "false")], leases].concat());
     if !leases.is_empty() {
         cluster["scheduler"]["extraArgs"] = args(policy, leases);
     }
@@ -158,7 +157,7 @@ pub fn upgrade(shared: &Shared, policy: &Policy, version: &str) -> Result<String
         },
         "node": {"ignorePreflightErrors": ignored},
         "plan": {"kubernetesVersion": version, "allowExperimentalUpgrades": true, "allowRCUpgrades": true, "ignorePreflightErrors": ignored},
-        "diff": {},
+        "diff": {"kubernetesVersion": version},
     });
     if shared.kubeadm_overrides.patches || shared.patience > 1 {
         for part in ["apply", "node"] {
@@ -301,6 +300,16 @@ mod tests {
         let text = init(&slow, &policy, "cp-1", Ipv4Addr::new(10, 213, 0, 11)).expect("made");
         assert_eq!(text.matches("leader-elect-renew-deadline\n").count(), 2, "controller manager and scheduler: {text}");
         assert!(text.contains("directory: /kinder/patches"), "{text}");
+    }
+
+    #[test]
+    fn plan_diff_and_apply_of_an_upgrade_get_the_new_version() {
+        let text = upgrade(&shared(), &Policy::of("v1.37.0").expect("a version"), "v1.37.0").expect("made");
+
+        let document: Value = serde_saphyr::from_str(&text).expect("YAML");
+        for part in ["plan", "diff", "apply"] {
+            assert_eq!(document[part]["kubernetesVersion"], "v1.37.0", "{part}");
+        }
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 pub mod config;
 pub mod discovery;
+pub mod networking;
 pub mod overrides;
 pub mod phases;
 pub mod policy;

@@ -94,6 +94,9 @@ pub struct KubeadmOverrides {
     pub merges: Vec<Value>,
 }
 
+/// The controller manager's flag. It stays off: joinder gives each node a range and routes it, and the controller would choose others.
+pub(super) const ALLOCATE_NODE_CIDRS: &str = "allocate-node-cidrs";
+
 /// Kinds that can be patched.
 const KINDS: &[&str] = &[
     "ClusterConfiguration",
@@ -156,8 +159,12 @@ impl KubeadmOverrides {
                 _ => {}
             }
             let is_worker = kind == "JoinConfiguration" && document.get("controlPlane").is_none();
+            let controller_manager = document.get("controllerManager").cloned();
             for wanted in self.merges.iter().filter(|wanted| wanted["kind"] == kind.as_str()) {
                 merge(document, wanted, true);
+            }
+            if kind == "ClusterConfiguration" && document.get("controllerManager") != controller_manager.as_ref() {
+                keep_allocation_off(document);
             }
             if let Some(document) = document.as_object_mut().filter(|_| is_worker) {
                 document.remove("controlPlane");
@@ -201,6 +208,26 @@ impl KubeadmOverrides {
             None => Ok(policy),
         }
     }
+}
+
+/// A flag's value in `extraArgs`, which is a list in v1beta4 and a map in v1beta3; null if it is not there.
+pub(super) fn flag_value<'a>(args: &'a Value, name: &str) -> &'a Value {
+    match args.as_array().and_then(|list| list.iter().rfind(|arg| arg["name"] == name)) {
+        Some(arg) => &arg["value"],
+        None => &args[name],
+    }
+}
+
+/// Turns the controller manager's allocation of ranges off again, if the user's documents have changed or removed that flag.
+fn keep_allocation_off(cluster: &mut Value) {
+    let args = &cluster["controllerManager"]["extraArgs"];
+    if *flag_value(args, ALLOCATE_NODE_CIDRS) == "false" {
+        return;
+    }
+
+    let is_map = args.is_object() || (args.is_null() && cluster["apiVersion"] == "kubeadm.k8s.io/v1beta3");
+    let off = if is_map { json!({ALLOCATE_NODE_CIDRS: "false"}) } else { json!([{"name": ALLOCATE_NODE_CIDRS, "value": "false"}]) };
+    merge(cluster, &json!({"controllerManager": {"extraArgs": off}}), true);
 }
 
 /// RFC 7386, except that `kind` and `apiVersion` of the document stay, and that lists of arguments are merged by name.

@@ -91,6 +91,7 @@ impl RunStep for Init {
         }
         world.events.worked(Work::Init, &first.name, began);
         commands.inspect(&cluster, first, Work::Init, began).await;
+        commands.wait_for_pod_cidr(first).await;
         initialized(world, &cluster, stop).await
     }
 }

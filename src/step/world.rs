@@ -173,6 +173,13 @@ impl Commands {
         }
     }
 
+    /// Waits until the Node object has its `podCIDR`. That is not kubeadm's work, so the step does not fail without it.
+    pub(super) async fn wait_for_pod_cidr(&self, node: &Node) {
+        if let Some(Err(error)) = self.kubeadm.stop.soft.run_until_cancelled(node.wait_for_pod_cidr()).await {
+            self.kubeadm.events.warn(format!("{} has no podCIDR yet ({error}); see `journalctl -u joinder-pod-cidr` there", node.name));
+        }
+    }
+
     /// For API servers, which become ready some seconds after kubeadm has ended.
     pub(super) fn patience(&self) -> Patience {
         Patience { limit: Duration::from_mins(2), every: Duration::from_millis(200), stop: self.kubeadm.stop.soft.clone() }

@@ -28,7 +28,7 @@ const ALL: [Action; 10] = [
 const FILES: [&str; 8] = ["ca.crt", "ca.key", "front-proxy-ca.crt", "front-proxy-ca.key", "sa.pub", "sa.key", "etcd/ca.crt", "etcd/ca.key"];
 
 /// Nodes only, with all that kubeadm would have made on the first.
-async fn nodes() -> Rig {
+pub(crate) async fn nodes() -> Rig {
     let create = "{version: 2, cluster: {name: one, controlPlanes: 3, workers: 1}, tasks: [{name: create, create: {}}]}";
     nodes_of(create, &[], 1).await
 }
@@ -55,7 +55,7 @@ async fn nodes_of(workflow: &str, versions: &[&str], tasks: usize) -> Rig {
     rig
 }
 
-fn options() -> Options {
+pub(crate) fn options() -> Options {
     Options {
         name: "one".into(),
         only_node: None,
@@ -74,7 +74,7 @@ fn options() -> Options {
     }
 }
 
-async fn done(rig: &Rig, action: Action, options: Options) -> (Result<(), ActionError>, Vec<Event>) {
+pub(crate) async fn done(rig: &Rig, action: Action, options: Options) -> (Result<(), ActionError>, Vec<Event>) {
     let (runtime, events): (Arc<dyn Runtime>, Bus) = (Arc::new(rig.engine.clone()), Bus::new());
     let mut heard = events.subscribe();
     let done = act(action, options, &runtime, &events, &Stop::new()).await;
@@ -99,7 +99,7 @@ fn notes(events: &[Event]) -> String {
     events.iter().filter_map(note).collect::<Vec<_>>().join("\n")
 }
 
-fn file(rig: &Rig, container: &str, path: &str) -> String {
+pub(crate) fn file(rig: &Rig, container: &str, path: &str) -> String {
     String::from_utf8(rig.engine.file(container, path).unwrap_or_default()).expect("text")
 }
 

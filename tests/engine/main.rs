@@ -19,6 +19,7 @@ mod load;
 mod missing_evidence;
 mod node_names;
 mod nodes;
+mod pod_subnets;
 mod repair;
 mod secrets;
 mod steps;

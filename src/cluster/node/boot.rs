@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::clock::{ClockMismatch, check_clock};
 use super::files::{self, NodeFile, Overrides};
-use super::{flags, path};
+use super::{PodNetwork, flags, path};
 use crate::agent::{self, Agent, AgentError, Call, CallResult, EtcdAccess, Output};
 use crate::engine::{ContainerSpec, Fault, Runtime, RuntimeError, Tar, api};
 use crate::event::Role;
@@ -44,8 +44,8 @@ pub struct NodePlan {
     pub address: Ipv4Addr,
     /// The network's gateway.
     pub gateway: Ipv4Addr,
-    /// Index and address of every other node.
-    pub others: Vec<(u8, Ipv4Addr)>,
+    /// Its pods' range, and the routes to the other nodes' pods.
+    pub pods: PodNetwork,
     /// Image, network, labels and ports; permissions and mounts are added here.
     pub container: ContainerSpec,
     /// Custom binaries.
@@ -141,7 +141,7 @@ impl Node {
             Role::ControlPlane | Role::Worker => {
                 flags::unprivileged(&mut spec, &runtime.engine().await?.host);
                 spec.entrypoint = vec!["/bin/bash".into(), path::START.into()];
-                files::archive(plan.index, plan.gateway, &plan.others, &plan.overrides, &plan.files)
+                files::archive(plan.index, plan.gateway, &plan.pods, &plan.overrides, &plan.files)
             }
             Role::Etcd => {
                 flags::etcd_alone(&mut spec);
@@ -285,18 +285,6 @@ impl Node {
     /// The current connection, and each later one.
     pub fn agents(&self) -> watch::Receiver<Arc<Agent>> {
         self.agent.subscribe()
-    }
-
-    /// Sets the routes to the other nodes' pods, by index and address; at each boot, and now if it runs.
-    ///
-    /// # Errors
-    /// The engine's or the agent's.
-    pub async fn route(&self, others: &[(u8, Ipv4Addr)]) -> Result<()> {
-        self.write(path::NETWORK, 0o755, files::network_script(others).as_bytes()).await?;
-        if self.trouble().await?.is_none() {
-            self.run_quietly(&["sh", path::NETWORK], BOOT).await?;
-        }
-        Ok(())
     }
 
     /// What is wrong with its container: `is paused`, `has exited with code 137`. `None` if it runs.

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 
 use super::path;
+use super::pod_network::{self, PodNetwork};
 use crate::agent;
 use crate::engine::{Archive, Tar};
 use crate::sys::wait::patience;
@@ -34,32 +35,15 @@ pub fn saved_file(dir: &Path, index: u8) -> PathBuf {
 /// A file for a node: path, mode, contents.
 pub type NodeFile = (String, u32, Vec<u8>);
 
-/// The pod subnet of the node with this index: a /24 of 10.244.0.0/16.
-pub fn pod_subnet(index: u8) -> String {
-    format!("10.244.{index}.0/24")
-}
-
-/// The subnet of all pods.
-const PODS: &str = "10.244.0.0/16";
-
-/// The archive for the node with this `index` among `others` (index and address of every other node).
-pub(super) fn archive(
-    index: u8,
-    gateway: Ipv4Addr,
-    others: &[(u8, Ipv4Addr)],
-    overrides: &Overrides,
-    files: &[NodeFile],
-) -> io::Result<Tar> {
+/// The archive for the node with this `index`.
+pub(super) fn archive(index: u8, gateway: Ipv4Addr, pods: &PodNetwork, overrides: &Overrides, files: &[NodeFile]) -> io::Result<Tar> {
     let mut archive = begin(overrides, files)?;
     // Pods must not inherit the engine's 127.0.0.11: CoreDNS would forward to itself and stop with "Loop detected".
     archive.file(path::RESOLV, 0o644, format!("nameserver {gateway}\n").as_bytes())?;
-    archive.file(path::NETWORK, 0o755, network_script(others).as_bytes())?;
     archive.file(path::START, 0o755, include_bytes!("../../../images/node/start"))?;
     archive.file(path::PREPARE, 0o755, include_bytes!("../../../images/node/prepare"))?;
-    let unit = "/etc/systemd/system/joinder-network.service";
-    archive.file(unit, 0o644, include_bytes!("../../../images/node/joinder-network.service"))?;
-    archive.link("/etc/systemd/system/multi-user.target.wants/joinder-network.service", unit)?;
-    archive.file(path::CNI, 0o644, conflist(index).as_bytes())?;
+    pods.add_files(&mut archive)?;
+    pod_network::add_services(&mut archive)?;
     for (from, to) in [(&overrides.kubeadm, path::KUBEADM), (&overrides.kubelet, path::KUBELET), (&overrides.etcd, path::ETCD_OVERRIDE)] {
         replace(&mut archive, from.as_deref(), to)?;
     }
@@ -110,62 +94,4 @@ fn begin(overrides: &Overrides, files: &[NodeFile]) -> io::Result<Archive> {
 fn replace(archive: &mut Archive, from: Option<&Path>, to: &str) -> io::Result<()> {
     let Some(from) = from else { return Ok(()) };
     archive.copy(to, 0o755, from)
-}
-
-/// Adds a route to every other node's pods, and masquerades traffic that leaves the pod network. Safe to run again.
-pub(super) fn network_script(others: &[(u8, Ipv4Addr)]) -> String {
-    use std::fmt::Write;
-    let mut script = "#!/bin/sh\n# routes to the pods of the other nodes; run at each boot\nset -e\n".to_owned();
-    for (index, address) in others {
-        let _ = writeln!(script, "ip route replace {} via {address}", pod_subnet(*index));
-    }
-    let _ = write!(
-        script,
-        "nft -f - <<EOF\n\
-         table ip joinder-pods\n\
-         flush table ip joinder-pods\n\
-         table ip joinder-pods {{\n\
-         \tchain post {{\n\
-         \t\ttype nat hook postrouting priority srcnat; policy accept;\n\
-         \t\tip saddr {PODS} ip daddr != {PODS} masquerade\n\
-         \t}}\n\
-         }}\n\
-         EOF\n"
-    );
-    script
-}
-
-/// A CNI network with addresses from a local range: it needs no download and no daemon. Packets are routed, not bridged: on a bridge, a
-/// pod reaches a Service on its own node only if the host has loaded `br_netfilter`.
-fn conflist(index: u8) -> String {
-    let value = json!({
-        "cniVersion": "1.0.0",
-        "name": "pods",
-        "plugins": [
-            {
-                "type": "ptp",
-                "ipam": {
-                    "type": "host-local",
-                    "ranges": [[{"subnet": pod_subnet(index)}]],
-                    "routes": [{"dst": "0.0.0.0/0"}],
-                },
-            },
-            {"type": "portmap", "capabilities": {"portMappings": true}},
-        ],
-    });
-    format!("{value:#}\n")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_other_node_gets_a_route() {
-        let script = network_script(&[(2, Ipv4Addr::new(10, 213, 0, 12)), (3, Ipv4Addr::new(10, 213, 0, 13))]);
-        assert!(
-            script.contains("ip route replace 10.244.2.0/24 via 10.213.0.12\nip route replace 10.244.3.0/24 via 10.213.0.13\n"),
-            "{script}"
-        );
-    }
 }

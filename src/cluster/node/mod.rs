@@ -7,14 +7,17 @@ mod files;
 mod flags;
 mod pack;
 pub mod path;
+mod pod_network;
+mod pod_range;
 mod pretend;
 mod restart;
 
 pub use boot::{Node, NodeError, NodePlan};
 pub use clock::ClockMismatch;
 pub use copy::{copy_from_container, copy_into_container};
-pub use files::{NodeFile, Overrides, archive_with_agent, patches, pod_subnet, saved_file};
+pub use files::{NodeFile, Overrides, archive_with_agent, patches, saved_file};
 pub use flags::{CAPABILITIES, unprivileged};
+pub use pod_network::PodNetwork;
 pub use pretend::{Pretend, Tell};
 
 pub use crate::event::Role;

@@ -16,6 +16,10 @@ pub const VERSION: &str = "/kind/version";
 pub const RESOLV: &str = "/kind/resolv.conf";
 /// Routes to the other nodes' pods, run at each boot.
 pub const NETWORK: &str = "/kind/network.sh";
+/// The range of the node's pods, one line.
+pub const POD_RANGE: &str = "/kind/pod-range";
+/// Writes that range into the Node object, at each start of the kubelet.
+pub const SET_POD_CIDR: &str = "/kind/set-pod-cidr";
 /// The first process of a node.
 pub const START: &str = "/kind/start";
 /// Runs in a new node once containerd answers.

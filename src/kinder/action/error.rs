@@ -3,8 +3,8 @@
 use thiserror::Error;
 
 use crate::agent::AgentError;
-use crate::cluster::InventoryError;
 use crate::cluster::node::NodeError;
+use crate::cluster::{InventoryError, PodSubnetError};
 use crate::step::StepError;
 use crate::sys::wait::WaitError;
 
@@ -29,6 +29,9 @@ pub enum ActionError {
     /// A wait ended without success.
     #[error(transparent)]
     Wait(#[from] WaitError),
+    /// The configuration has no usable subnet for pods.
+    #[error("--config-patch: {0}")]
+    PodSubnet(#[from] PodSubnetError),
     /// This cluster does not support the action.
     #[error("{0}")]
     Not(String),
@@ -48,6 +51,6 @@ pub enum ActionError {
 impl ActionError {
     /// Was the request itself wrong, so that nothing was tried?
     pub fn is_unusable(&self) -> bool {
-        matches!(self, Self::Inventory(_) | Self::Not(_))
+        matches!(self, Self::Inventory(_) | Self::PodSubnet(_) | Self::Not(_))
     }
 }

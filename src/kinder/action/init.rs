@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{ActionContext, Result};
+use super::{ActionContext, Result, pod_subnet};
 use crate::cluster::node::path;
 use crate::step::{Init, RunStep, StepError, TaskContext};
 
@@ -16,6 +16,7 @@ const TAINT: &str = "node-role.kubernetes.io/control-plane";
 /// Runs `kubeadm init`, writes the kubeconfig to the host, and waits until the node is ready.
 pub(super) async fn init(context: &mut ActionContext) -> Result<()> {
     let first = context.cluster.first().clone();
+    pod_subnet::apply(context).await?;
     context.patches(std::slice::from_ref(&first)).await?;
     let stop = context.stop.clone();
     Init {}.run_alone(&mut context.world, &TaskContext::without_task(&stop)).await?;

@@ -11,6 +11,7 @@ mod external_ca;
 mod info;
 mod init;
 mod join;
+mod pod_subnet;
 mod reset;
 mod secrets;
 mod smoke;

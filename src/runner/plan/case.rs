@@ -7,7 +7,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Language, Plan, Step, Task, alone, check, load};
-use crate::cluster::{Topology, TopologyError};
+use crate::cluster::{PodRanges, PodSubnetError, Topology, TopologyError};
 use crate::engine::image::ImageError;
 use crate::engine::image::version::{Version, VersionRequest};
 use crate::expect::{Invariants, KnownBad};
@@ -148,7 +148,23 @@ fn texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
 
 fn topology(spec: &ClusterSpec, name: Option<&str>, findings: &mut Findings<'_>) -> Option<Topology> {
     let tell = |all: Vec<TopologyError>| all.iter().for_each(|error| findings.wrong(&error.at, error.to_string()));
-    Topology::of(spec, name).map_err(tell).ok()
+    let mut topology = Topology::of(spec, name).map_err(tell).ok()?;
+
+    if let Err(error) = set_pod_subnet(&mut topology, spec) {
+        findings.wrong(&Path::default().key("cluster").key("kubeadm"), error.to_string());
+    }
+    Some(topology)
+}
+
+/// Takes the pods' subnet from kubeadm's documents, if it has a range for each node. [`texts`] reports documents that cannot be read.
+fn set_pod_subnet(topology: &mut Topology, spec: &ClusterSpec) -> Result<(), PodSubnetError> {
+    let settings = KubeadmOverrides::of(spec.kubeadm.as_deref()).unwrap_or_default().pod_settings()?;
+    let wanted = Topology { pod_subnet: settings.subnet, ..topology.clone() };
+    wanted.pod_ranges(wanted.subnet, &PodRanges::new())?;
+
+    *topology = wanted;
+    topology.warnings.extend(settings.warnings);
+    Ok(())
 }
 
 #[cfg(test)]

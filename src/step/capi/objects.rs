@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, PodSubnet};
 use crate::step::{Result, StepError, World, init_documents};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
@@ -34,6 +34,7 @@ pub(super) fn of(world: &World, cluster: &Cluster, wanted: &Wanted, stop: &Stop)
     let (host, port) = cluster.endpoint.rsplit_once(':').unwrap_or((&cluster.endpoint, "6443"));
     let reference = |group: &str, kind: &str| json!({"apiGroup": group.split('/').next(), "kind": kind, "name": name});
     let object = |group: &str, kind: &str, spec: Value| json!({"apiVersion": group, "kind": kind, "metadata": metadata, "spec": spec});
+    let PodSubnet { pods, services, .. } = world.topology.pod_subnet;
     let mut control_plane = json!({
         "replicas": wanted.replicas,
         "version": cluster.kubernetes,
@@ -57,7 +58,7 @@ pub(super) fn of(world: &World, cluster: &Cluster, wanted: &Wanted, stop: &Stop)
             "Cluster",
             json!({
                 "paused": false,
-                "clusterNetwork": {"pods": {"cidrBlocks": ["10.244.0.0/16"]}, "services": {"cidrBlocks": ["10.96.0.0/12"]}},
+                "clusterNetwork": {"pods": {"cidrBlocks": [pods.to_string()]}, "services": {"cidrBlocks": [services.to_string()]}},
                 "controlPlaneRef": reference(CONTROL_PLANE, "KubeadmControlPlane"),
                 "infrastructureRef": reference(INFRASTRUCTURE, "JoinderCluster"),
             }),

@@ -105,6 +105,7 @@ impl Joiner {
             self.cluster.admit(node, &commands.patience()).await?;
             commands.inspect(&self.cluster, node, Work::Join, began).await;
         }
+        commands.wait_for_pod_cidr(node).await;
         Ok(())
     }
 }
