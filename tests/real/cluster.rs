@@ -13,6 +13,9 @@ use joinder::engine::Runtime;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+/// It has just four ranges, so the worker gets the first one.
+const POD_SUBNET: &str = "{kind: ClusterConfiguration, networking: {podSubnet: 172.29.4.0/22}}";
+
 /// A cluster that is deleted whatever happens.
 struct Kept(&'static str);
 
@@ -140,7 +143,7 @@ fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
     let (artifacts, file) = (dir.path().join("run"), dir.path().join("nine.yaml"));
     let parallel = std::fs::read_to_string("workflows/join/parallel.yaml").expect("read");
     let nine = parallel
-        .replace("controlPlanes: 3", "controlPlanes: 3\n  workers: 1\n  loadBalancer: true")
+        .replace("controlPlanes: 3", &format!("controlPlanes: 3\n  workers: 1\n  loadBalancer: true\n  kubeadm: '{POD_SUBNET}'"))
         .replace("voters: 3,", "within: 1s, voters: 9,");
     std::fs::write(&file, nine).expect("written");
     let output = workflow(&file, cluster.0, &artifacts, &["--retain"]);
@@ -156,6 +159,8 @@ fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
     no_artifact_holds_a_secret(&cluster, &artifacts, &secrets);
     succeeds(&["do", "kubeadm-join", "--name", cluster.0, "--only-node", "real-k-worker-1"]);
     pods_reach_pods_and_names_resolve(&cluster);
+    pods_have_addresses_of_their_nodes_range(&cluster);
+    kubeadms_own_suite_passes(&cluster, &artifacts);
     the_verbs_tell_of_it(&cluster);
     the_agent_reads_metrics_and_control_groups(&cluster);
     let saved = dir.path().join("saved").display().to_string();
@@ -202,6 +207,38 @@ fn pods_reach_pods_and_names_resolve(cluster: &Kept) {
     }
 }
 
+fn pods_have_addresses_of_their_nodes_range(cluster: &Kept) {
+    let ranges = cluster.script("kubectl get nodes -o 'jsonpath={.items[*].spec.podCIDR}'");
+    assert_eq!(ranges.trim(), "172.29.5.0/24 172.29.6.0/24 172.29.7.0/24 172.29.4.0/24");
+
+    let address = cluster.script("kubectl get pod server -o 'jsonpath={.status.podIP}'");
+    assert!(address.starts_with("172.29.4."), "the worker's pod has {address}");
+}
+
+/// Kubernetes' `e2e_kubeadm`, from `scripts/build-e2e-kubeadm`, with the specs for uploaded certificates.
+fn kubeadms_own_suite_passes(cluster: &Kept, artifacts: &Path) {
+    let suite = std::env::var("E2E_KUBEADM").unwrap_or_else(|_| "target/e2e-kubeadm".into());
+    assert!(Path::new(&suite).join("e2e_kubeadm.test").exists(), "build the suite first: scripts/build-e2e-kubeadm {suite}");
+    let suite = std::path::absolute(suite).expect("a path").display().to_string();
+    let kubeconfig = artifacts.join("kubeconfig").display().to_string();
+
+    let output = succeeds(&[
+        "test",
+        "e2e-kubeadm",
+        "--name",
+        cluster.0,
+        "--kube-root",
+        &suite,
+        "--kubeconfig",
+        &kubeconfig,
+        "--automatic-copy-certs",
+    ]);
+
+    let summary = output.lines().find_map(|line| line.strip_prefix("SUCCESS! -- ")).expect("ginkgo's summary");
+    let (passed, rest) = summary.split_once(" Passed | ").expect("the number of specs");
+    assert!(passed.parse::<u32>().is_ok_and(|passed| passed >= 35) && rest.starts_with("0 Failed"), "{summary}");
+}
+
 fn the_verbs_tell_of_it(cluster: &Kept) {
     let out = |args: &[&str]| String::from_utf8_lossy(&run(args).stdout).trim().to_owned();
     assert!(out(&["get", "clusters"]).lines().any(|l| l == cluster.0));
@@ -246,7 +283,7 @@ fn the_agent_reads_metrics_and_control_groups(cluster: &Kept) {
 /// etcd's members, an object, files in the container and in its volume, and the route to the worker's pods.
 fn state_of(cluster: &Kept) -> String {
     let script = "cd /etc/kubernetes/pki/etcd; etcdctl --cacert=ca.crt --cert=server.crt --key=server.key member list
-        kubectl get service server -o 'jsonpath={.metadata.uid}'; cat /usr/local/marker /var/marker; ip route | grep '10.244.4.0/24 via'";
+        kubectl get service server -o 'jsonpath={.metadata.uid}'; cat /usr/local/marker /var/marker; ip route | grep '172.29.4.0/24 via'";
     cluster.script(script)
 }
 
