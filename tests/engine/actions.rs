@@ -246,6 +246,23 @@ async fn an_upgrade_ends_when_each_node_is_whole_again() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn init_waits_until_the_controller_manager_signs_tokens() {
+    for is_signed in [true, false] {
+        let rig = nodes().await;
+        if !is_signed {
+            rig.nodes.unready("one-control-plane-1", "bootstrap-signer");
+        }
+        let began = tokio::time::Instant::now();
+
+        let (result, events) = done(&rig, Action::KubeadmInit, Options { wait: Duration::from_mins(5), ..options() }).await;
+
+        result.expect("it works");
+        assert_eq!(began.elapsed() < Duration::from_mins(1), is_signed);
+        assert_eq!(notes(&events).contains("has signed none"), !is_signed, "{}", notes(&events));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_workers_kubelet_finds_the_cluster_without_the_authoritys_key() {
     let rig = nodes().await;
     let (_, events) = done(&rig, Action::SetupExternalCa, Options { dry_run: true, ..options() }).await;

@@ -5,8 +5,14 @@ use std::time::Duration;
 use super::{ActionContext, Result, pod_subnet};
 use crate::cluster::node::path;
 use crate::step::{Init, RunStep, StepError, TaskContext};
+use crate::sys::wait::{Attempt, Patience, WaitError, wait};
 
 const LIMIT: Duration = Duration::from_secs(30);
+
+const CLUSTER_INFO: &str = "/api/v1/namespaces/kube-public/configmaps/cluster-info";
+/// The start of a signature's key in that ConfigMap.
+const SIGNATURE_KEY: &str = "jws-kubeconfig-";
+const SIGNATURE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A cluster without a worker runs pods on control planes.
 const UNTAINT: &str = r#"kubectl --kubeconfig "$1" get node "$2" -o 'jsonpath={.spec.taints[*].key}' | grep -q "$3" || exit 0
@@ -27,5 +33,31 @@ pub(super) async fn init(context: &mut ActionContext) -> Result<()> {
     if let Some(file) = &context.world.kubeconfig {
         context.note(format!("wrote the kubeconfig to {}", file.display()));
     }
-    context.settled(&first).await
+    context.settled(&first).await?;
+    wait_for_signed_token(context).await
+}
+
+/// With kinder, a node is only Ready when the controller manager has started the pods of its CNI. Workflows rely on the controllers
+/// running by then: `kubeadm join --dry-run` fails if a new token is not signed at once.
+async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
+    if context.options.wait.is_zero() {
+        return Ok(());
+    }
+
+    let patience = Patience { limit: context.options.wait.min(SIGNATURE_TIMEOUT), ..context.patience() };
+    let signed = wait("a token's signature in the ConfigMap cluster-info", &patience, || async {
+        match context.cluster.ask_api(CLUSTER_INFO).await {
+            Ok(body) if body.contains(SIGNATURE_KEY) => Attempt::Done(()),
+            Ok(_) => Attempt::NotYet("the controller manager has signed none".to_owned()),
+            Err(error) => Attempt::NotYet(error),
+        }
+    });
+
+    match signed.await {
+        Ok(()) => {}
+        Err(error @ WaitError::Stopped { .. }) => return Err(error.into()),
+        // a configuration may leave out the token, or the controller that signs it
+        Err(error) => context.warn(error.to_string()),
+    }
+    Ok(())
 }

@@ -189,6 +189,8 @@ impl Kubernetes {
             _ if self.renamed.keys().any(|container| path.ends_with(container)) => Ok((404, "not found".into())),
             "/readyz" => Ok((200, "ok".into())),
             "/api/v1/nodes" => Ok((200, json!({"items": self.nodes.iter().map(ready).collect::<Vec<_>>()}).to_string())),
+            _ if path.ends_with("/cluster-info") && self.unready.contains("bootstrap-signer") => Ok((200, json!({"data": {}}).to_string())),
+            _ if path.ends_with("/cluster-info") => Ok((200, json!({"data": {"jws-kubeconfig-abcdef": "signature"}}).to_string())),
             _ if path.starts_with("/api/v1/nodes/") => {
                 Ok((200, json!({"status": {"nodeInfo": {"kubeletVersion": "v1.37.2"}}}).to_string()))
             }
