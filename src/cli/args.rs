@@ -197,7 +197,7 @@ pub(super) struct NodeArgs {
     /// Name of the cluster [default: joinder]
     #[arg(long, short)]
     pub(super) name: Option<String>,
-    /// Node image, pulled if missing; kind's images work too, such as `kindest/node:v1.36.3` [default: by version]
+    /// Node image, pulled if missing; kind's images work too, such as `kindest/node:v1.36.4` [default: by version]
     #[arg(long)]
     pub(super) image: Option<String>,
     /// Keep the cluster, also after a failure

@@ -47,7 +47,7 @@ pub(super) struct CreateArgs {
     /// Kubernetes version of the node image
     #[arg(long, value_name = "VERSION")]
     kubernetes: Option<String>,
-    /// etcd version of the node image
+    /// etcd version of the node image, or of the external etcd
     #[arg(long, value_name = "VERSION")]
     etcd_version: Option<String>,
     /// Use another version's kubeadm and kubelet on some nodes, as in workers=v1.35.4 or cp2=v1.35.4; can be repeated
@@ -108,7 +108,7 @@ pub(super) async fn cluster(args: CreateArgs, called: InvokedAs) -> Ended {
     multiply_limits(args.nodes.patience);
     let spec = ClusterSpec {
         kubernetes: args.kubernetes.clone(),
-        etcd: EtcdSpec { version: args.etcd_version.clone(), ..EtcdSpec::default() },
+        etcd: EtcdSpec { version: args.etcd_version.clone().filter(|_| !args.external_etcd), ..EtcdSpec::default() },
         control_planes: Some(args.control_plane_nodes),
         workers: args.worker_nodes,
         load_balancer: args.external_load_balancer.then_some(true),

@@ -1,5 +1,6 @@
 //! `joinder get clusters|nodes|kubeconfig|workflows`: data on standard output.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::anyhow;
@@ -57,7 +58,24 @@ pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
         entries.push(json!({"name": name, "summary": summary, "needs": needs}));
         rows.push([name, summary, needs.join(", ")]);
     }
-    show::rows(output, ["NAME", "SUMMARY", "NEEDS"], rows, &entries.into())
+
+    let notes = notes_on_needs(&rows);
+    let shown = show::rows(output, ["NAME", "SUMMARY", "NEEDS"], rows, &entries.into());
+    if output == Output::Name && !notes.is_empty() {
+        diag::say(&format!("\nSome need more than the published node images. joinder downloads releases and etcd by itself.\n{notes}"));
+    }
+    shown
+}
+
+/// A line for each different need, with the examples that have it.
+fn notes_on_needs(rows: &[[String; 3]]) -> String {
+    let mut names_by_needs: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for [name, _, needs] in rows.iter().filter(|[_, _, needs]| !needs.is_empty()) {
+        names_by_needs.entry(needs).or_default().push(name);
+    }
+
+    let lines: Vec<String> = names_by_needs.iter().map(|(needs, names)| format!("  {}: {needs}", names.join(", "))).collect();
+    lines.join("\n")
 }
 
 fn role(node: &Container) -> String {

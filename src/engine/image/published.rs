@@ -114,7 +114,7 @@ impl Published {
     }
 }
 
-fn without_digest(name: &str) -> &str {
+pub(super) fn without_digest(name: &str) -> &str {
     name.split_once('@').map_or(name, |(name, _)| name)
 }
 

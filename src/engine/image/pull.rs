@@ -8,6 +8,7 @@ use super::engine::Say;
 use super::error::{Doing, ImageError};
 use super::find::reference;
 use super::host;
+use super::published::without_digest;
 use crate::engine::{Fault, Image, Pulling, Runtime, RuntimeError};
 use crate::sys::stop::Stop;
 use crate::sys::wait::pause;
@@ -80,12 +81,13 @@ async fn pull(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Say<'_>) -> 
 
 async fn pull_with_progress(runtime: &dyn Runtime, name: &str, say: &Say<'_>) -> Result<(), RuntimeError> {
     let mut last_report = Instant::now();
+    let short_name = without_digest(name);
     runtime
         .pull(name, &mut |progress: Pulling| {
             if last_report.elapsed() >= PROGRESS_INTERVAL {
                 last_report = Instant::now();
                 let action = progress.doing.to_lowercase();
-                say(&format!("pulling {name}: {action} {} of {} MB", progress.done / 1_000_000, progress.total / 1_000_000));
+                say(&format!("pulling {short_name}: {action} {} of {} MB", progress.done / 1_000_000, progress.total / 1_000_000));
             }
         })
         .await
