@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use serde_json::{Map, Value, json};
 
-use super::policy::Policy;
+use super::policy::{Policy, check_key_algorithm};
 use crate::cluster::node::path;
 
 /// How the certificates of the first control plane get to the others.
@@ -136,6 +136,9 @@ impl KubeadmOverrides {
             let kind = document["kind"].as_str().ok_or("a document has no `kind`; name the one that it patches")?;
             if !KINDS.contains(&kind) {
                 return Err(format!("{kind} is not one of kubeadm's documents: {}", KINDS.join(", ")));
+            }
+            if let Some(algorithm) = document["encryptionAlgorithm"].as_str() {
+                check_key_algorithm(algorithm).map_err(|error| error.to_string())?;
             }
             self.merges.push(document);
         }
@@ -282,7 +285,12 @@ mod tests {
         merge(&mut args, &json!({"args": [arg("b", "3"), arg("b", "4")], "names": ["y"]}), false);
         assert_eq!(args, json!({"args": [arg("a", "1"), arg("b", "3"), arg("b", "4")], "names": ["y"]}));
         assert_eq!(documents[1], json!({"kind": "KubeletConfiguration"}));
-        for (text, says) in [("a: 1", "no `kind`"), ("kind: Pod", "Pod is not one of"), ("a: [", "")] {
+        for (text, says) in [
+            ("a: 1", "no `kind`"),
+            ("kind: Pod", "Pod is not one of"),
+            ("a: [", ""),
+            ("{kind: ClusterConfiguration, encryptionAlgorithm: ML-DSA-44}", "cannot read ML-DSA-44 keys"),
+        ] {
             let why = kubeadm_overrides.patch(text).expect_err("wrong");
             assert!(why.contains(says), "{text}: {why}");
         }

@@ -61,18 +61,10 @@ impl Policy {
     }
 
     /// How `check-etcd` judges etcd's health (`app/util/etcd/etcd.go`, `getClusterStatus`). kubernetes/kubernetes#138403 changed it in 1.37,
-    /// and #138538 to #138541 in patch releases of 1.33 to 1.36; `None` where it is not known whether a patch release has it.
-    pub fn health(&self) -> Option<Health> {
-        let patch = self.version.patch;
-        match self.version.minor {
-            _ if self.at_least(37) => Some(Health::Majority),
-            // by their sources 1.33.13, 1.36.1 and 1.36.3 have it, 1.34.4 and 1.35.4 do not; 1.33.6 and 1.36.0 are older
-            36 if patch >= 1 => Some(Health::Majority),
-            33 if patch >= 13 => Some(Health::Majority),
-            33 if patch > 6 => None,
-            34 | 35 if patch > 4 => None,
-            _ => Some(Health::Each),
-        }
+    /// and #138538 to #138541 in these patch releases.
+    pub fn health(&self) -> Health {
+        let needs_majority = matches!((self.version.minor, self.version.patch), (33, 12..) | (34, 8..) | (35, 5..) | (36, 1..));
+        if needs_majority || self.at_least(37) { Health::Majority } else { Health::Each }
     }
 
     /// Checks that the configuration has kubeadm's timeouts.
@@ -113,6 +105,22 @@ impl Policy {
             self.version
         ))
     }
+}
+
+/// An `encryptionAlgorithm` with which joinder could not watch the cluster.
+#[derive(Debug, thiserror::Error)]
+#[error("joinder cannot read {0} keys, which it needs to ask etcd; use an RSA or ECDSA algorithm, such as ECDSA-P256")]
+pub struct UnsupportedKeyAlgorithm(String);
+
+/// Checks an `encryptionAlgorithm`. Names that kubeadm does not know are left to kubeadm.
+///
+/// # Errors
+/// For ML-DSA, which kubeadm has since 1.38 (kubernetes/kubernetes#142037).
+pub fn check_key_algorithm(algorithm: &str) -> Result<(), UnsupportedKeyAlgorithm> {
+    if algorithm.starts_with("ML-DSA") {
+        return Err(UnsupportedKeyAlgorithm(algorithm.to_owned()));
+    }
+    Ok(())
 }
 
 /// How many voters kubeadm's `check-etcd` must find healthy before a join.
@@ -164,23 +172,16 @@ mod tests {
 
     #[test]
     fn check_etcd_needs_each_voter_or_more_than_half_by_version() {
-        let (each, majority) = (Some(Health::Each), Some(Health::Majority));
-        for (version, want) in [
-            ("v1.32.9", each),
-            ("v1.33.6", each),
-            ("v1.33.9", None),
-            ("v1.33.13", majority),
-            ("v1.34.4", each),
-            ("v1.34.5", None),
-            ("v1.35.4", each),
-            ("v1.35.6", None),
-            ("v1.36.0", each),
-            ("v1.36.1", majority),
-            ("v1.36.3", majority),
-            ("v1.37.2", majority),
-            ("v1.38.0-alpha.1.12+0123456789abcd", majority),
+        for (last_with_each, first_with_majority) in [
+            ("v1.32.13", "v1.37.0"),
+            ("v1.33.11", "v1.33.12"),
+            ("v1.34.7", "v1.34.8"),
+            ("v1.35.4", "v1.35.5"),
+            ("v1.36.0", "v1.36.1"),
+            ("v1.31.14", "v1.38.0-alpha.1.12+0123456789abcd"),
         ] {
-            assert_eq!(Policy::of(version).map(|p| p.health()), Ok(want), "{version}");
+            assert_eq!(Policy::of(last_with_each).map(|policy| policy.health()), Ok(Health::Each), "{last_with_each}");
+            assert_eq!(Policy::of(first_with_majority).map(|policy| policy.health()), Ok(Health::Majority), "{first_with_majority}");
         }
     }
 

@@ -121,12 +121,11 @@ impl Rules {
         if policy.stages().is_err() {
             return Err(format!("kubeadm {} waits for its kubelet before etcd; predictions need 1.33 or newer", before.kubeadm));
         }
-        let unread = || format!("it is not known whether kubeadm {} has kubernetes/kubernetes#138403", before.kubeadm);
         let etcd = etcd::Rules::of(&before.etcd)?;
         if !etcd.lists_by_quorum() {
             return Err(format!("member lists of etcd {} need no quorum; predictions need 3.5 or newer", before.etcd));
         }
-        Ok(Self { health: policy.health().ok_or_else(unread)?, etcd })
+        Ok(Self { health: policy.health(), etcd })
     }
 
     /// One join by itself.

@@ -158,7 +158,6 @@ fn each_rule_decides_some_row() {
 #[test]
 fn versions_with_unknown_rules_have_no_prediction() {
     for (kubeadm, etcd, why) in [
-        ("v1.35.6", "3.6.16", "138403"),
         ("v1.32.9", "3.5.16", "1.33 or newer"),
         ("v1.36.3", "3.4.23", "need no quorum"),
         ("nonsense", "3.6.16", "not a Kubernetes version"),
@@ -182,6 +181,11 @@ fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
         ("v1.36.3", "3.6.12", 2, false),
         ("v1.37.2", "3.7.0", 1, true),
         ("v1.34.0", "3.6.4", 0, true),
+        // kind's images
+        ("v1.34.11", "3.6.5", 0, true),
+        ("v1.34.11", "3.6.5", 1, false),
+        ("v1.35.8", "3.6.6", 1, false),
+        ("v1.35.8", "3.6.16", 1, true),
     ] {
         let before = Before { kubeadm: kubeadm.into(), etcd: etcd.into(), ..base(5, down) };
         let prediction = predict(&before).expect("a prediction");

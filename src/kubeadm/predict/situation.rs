@@ -97,10 +97,9 @@ impl Situation {
         self.answering().flat_map(|(.., status)| &status.errors)
     }
 
-    /// How kubeadm judges etcd's health; both ways if this version may do either.
+    /// How kubeadm judges etcd's health; both ways if its version is not known.
     pub(super) fn health(&self) -> Vec<Health> {
-        let health = Policy::of(&self.kubeadm).ok().and_then(|policy| policy.health());
-        health.map_or(vec![Health::Each, Health::Majority], |health| vec![health])
+        Policy::of(&self.kubeadm).map_or(vec![Health::Each, Health::Majority], |policy| vec![policy.health()])
     }
 
     /// How many learners etcd takes. Each member judges by its own flag, so the lowest one decides.

@@ -145,7 +145,7 @@ fn voters_that_are_down_count_by_the_versions_of_kubeadm_and_etcd() {
 
 #[test]
 fn a_version_with_unknown_rules_is_decided_only_where_both_rules_agree() {
-    let unknown = "v1.35.6";
+    let unknown = "unknown";
     assert_eq!(advice(&cluster(5, unknown, "3.6.16").down(5)), (Answer::CannotTell, vec!["health"]));
     assert_eq!(advice(&cluster(5, unknown, "3.6.16")).0, Answer::Yes);
     assert_eq!(advice(&cluster(3, unknown, "3.6.16").alarm("NOSPACE")), (Answer::CannotTell, vec!["alarms"]));

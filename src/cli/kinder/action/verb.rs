@@ -14,6 +14,7 @@ use crate::cli::{Ended, Exit, Signals, diag};
 use crate::event::Bus;
 use crate::kinder::action::{self, Action, Options};
 use crate::kubeadm::overrides::{CopyCerts, DiscoveryMode, KubeadmOverrides};
+use crate::kubeadm::policy::check_key_algorithm;
 use crate::step::Order;
 use crate::sys::wait::multiply_limits;
 
@@ -197,6 +198,9 @@ fn options(args: &DoArgs) -> anyhow::Result<Options> {
     if kubeadm_overrides.encryption.is_some() && kubeadm_overrides.config_api.as_deref() == Some("v1beta3") {
         bail!("--kubeadm-encryption-algorithm is not supported by v1beta3 of kubeadm's configuration");
     }
+    if let Some(algorithm) = &kubeadm_overrides.encryption {
+        check_key_algorithm(algorithm)?;
+    }
     for file in &args.config_patch {
         let documents = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
         kubeadm_overrides.patch(&documents).map_err(|why| anyhow!("{}: {why}", file.display()))?;
@@ -368,6 +372,7 @@ mod tests {
             (format!("--config-patch {at}/bad.yaml"), "Pod is not one of"),
             (format!("--config-patch {at}/none.yaml"), "cannot read"),
             (format!("--patches {at}/none"), "cannot read"),
+            ("--kubeadm-encryption-algorithm ML-DSA-65".into(), "cannot read ML-DSA-65 keys"),
             ("--kubeadm-encryption-algorithm ECDSA-P384 --kubeadm-config-version v1beta3".into(), "v1beta3"),
         ] {
             let why = format!("{:#}", options(&parsed(&format!("kubeadm-init {words}")).1).expect_err("wrong"));
