@@ -8,10 +8,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::ring::default_provider;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
+use rustls::pki_types::ServerName;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -20,6 +17,7 @@ use tokio_rustls::TlsConnector;
 
 use super::idle::idle;
 use super::kube::exchange;
+use super::tls::anonymous_client;
 use crate::sys::lock;
 use crate::sys::wait::timeout;
 
@@ -107,8 +105,8 @@ async fn carry(mut client: TcpStream, order: Vec<SocketAddr>) {
 }
 
 async fn check(pool: &Pool) {
-    let tls = ClientConfig::builder().dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate)).with_no_client_auth();
-    let tls = TlsConnector::from(Arc::new(tls));
+    // the container does not have the cluster's CA
+    let tls = TlsConnector::from(Arc::new(anonymous_client()));
     loop {
         let mut checks = JoinSet::new();
         for backend in pool.order() {
@@ -126,45 +124,6 @@ async fn ready(backend: SocketAddr, tls: &TlsConnector) -> Option<bool> {
     let stream = tls.connect(ServerName::IpAddress(backend.ip().into()), tcp).await.ok()?;
     let (status, _) = exchange(stream, &backend.to_string(), "/readyz", None).await.ok()?;
     Some(status == 200)
-}
-
-/// Accepts any certificate: the container does not have the cluster's CA, and a check sends nothing secret.
-#[derive(Debug)]
-struct AnyCertificate;
-
-impl ServerCertVerifier for AnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        _: &[u8],
-        _: &CertificateDer<'_>,
-        _: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(HandshakeSignatureValid::assertion())
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        default_provider().signature_verification_algorithms.supported_schemes()
-    }
 }
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ pub(super) fn pair(cert: &[u8], key: &[u8]) -> Result<(Vec<CertificateDer<'stati
     Ok((CertificateDer::pem_slice_iter(cert).collect::<Result<_, _>>()?, PrivateKeyDer::from_pem_slice(key)?))
 }
 
-/// A client without a certificate that accepts any server, like the intruder that it stands for. Only for probes, which send no secret.
+/// A client without a certificate that accepts any server. Only for probes and health checks, which send no secret.
 pub(super) fn anonymous_client() -> ClientConfig {
     ClientConfig::builder().dangerous().with_custom_certificate_verifier(Arc::new(AnyServer)).with_no_client_auth()
 }
