@@ -8,6 +8,12 @@ use joinder::expect::{Affected, Build, Builds, KnownBad};
 use joinder::kinder::plans;
 use joinder::runner::{Plan, Request, Step};
 
+const PAGE: &str = "docs/results/known-bugs.md";
+/// The column of the page that is made from `knownBad`.
+const AFFECTED: &str = "affected versions";
+/// No minor version has had half as many patch versions.
+const LAST_PATCH: u32 = 200;
+
 const KINDS: [&str; 4] = ["regression", "open", "by-design", "guard"];
 
 struct Bug {
@@ -58,6 +64,13 @@ fn bugs() -> Vec<Bug> {
     }
     all.sort_by(|a, b| a.name.cmp(&b.name));
     all
+}
+
+impl Bug {
+    fn known_bad(&self) -> &[KnownBad] {
+        let (_, _, plans) = &self.cases[0];
+        &plans[0].known_bad
+    }
 }
 
 #[test]
@@ -112,7 +125,7 @@ fn known_bad_covers_the_images_that_kind_has_published() {
     let expected = ["backup-under-load", "list-answer-lost", "reset-while-api-is-away"];
 
     for version in ["v1.34.11", "v1.35.8", "v1.36.4", "v1.37.0"] {
-        let is_affected = |bug: &Bug| bug.cases[0].2[0].known_bad.iter().any(|entry| is_about(entry, Some(version), None));
+        let is_affected = |bug: &Bug| bug.known_bad().iter().any(|entry| is_about(entry, Some(version), None));
         let affected: Vec<String> = bugs().into_iter().filter(is_affected).map(|bug| bug.name).collect();
         assert_eq!(affected, expected, "{version}");
     }
@@ -139,7 +152,7 @@ fn an_example_names_a_patch_version_only_to_show_a_bug_of_it() {
 
 #[test]
 fn the_page_of_known_bugs_says_the_same() {
-    let page = std::fs::read_to_string(root().join("docs/results/known-bugs.md")).expect("a file");
+    let page = std::fs::read_to_string(root().join(PAGE)).expect("a file");
     let is_row = |line: &&str| line.starts_with("| [`");
     for Bug { name, kind, good, bad, .. } in bugs() {
         let heading = format!("(`{kind}`)\n");
@@ -153,4 +166,47 @@ fn the_page_of_known_bugs_says_the_same() {
         }
     }
     assert_eq!(page.lines().filter(is_row).count(), bugs().len(), "rows of files that do not exist");
+}
+
+/// `1.31.x, 1.32.12+, 1.34.4–1.34.9`.
+fn describe_affected(known_bad: &[KnownBad]) -> String {
+    let mut ranges = BTreeSet::new();
+    for (minor, demand) in known_bad.iter().flat_map(|entry| entry.kubeadm.iter().chain(&entry.etcd)) {
+        let patches: Vec<u32> = (0..=LAST_PATCH).filter(|patch| demand.met_by(&format!("{minor}.{patch}"))).collect();
+        ranges.insert((minor, patches[0], patches[patches.len() - 1]));
+    }
+
+    let words = ranges.into_iter().map(|(minor, first, last)| match (first, last) {
+        (0, LAST_PATCH) => format!("{minor}.x"),
+        (_, LAST_PATCH) => format!("{minor}.{first}+"),
+        _ if first == last => format!("{minor}.{first}"),
+        _ => format!("{minor}.{first}–{minor}.{last}"),
+    });
+    words.collect::<Vec<_>>().join(", ")
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "the environment asks a test to write")]
+fn the_affected_versions_on_the_page_are_made_from_known_bad() {
+    let (page, bugs) = (std::fs::read_to_string(root().join(PAGE)).expect("a file"), bugs());
+
+    let (mut updated, mut column) = (String::new(), None);
+    for line in page.lines() {
+        let mut cells: Vec<String> = line.split('|').map(str::to_owned).collect();
+        if line.starts_with("| bug ") || line.starts_with("| problem ") {
+            column = cells.iter().position(|cell| cell.trim() == AFFECTED);
+        }
+        if let Some(bug) = bugs.iter().find(|bug| line.starts_with(&format!("| [`{}`]", bug.name)) && !bug.known_bad().is_empty()) {
+            let column = column.unwrap_or_else(|| panic!("the table of {} has no column {AFFECTED:?}", bug.name));
+            cells[column] = format!(" {} ", describe_affected(bug.known_bad()));
+        }
+        updated += &cells.join("|");
+        updated.push('\n');
+    }
+
+    if std::env::var_os("JOINDER_UPDATE").is_some() {
+        std::fs::write(root().join(PAGE), updated).expect("written");
+    } else {
+        assert!(updated == page, "{PAGE} is out of date: JOINDER_UPDATE=1 cargo test --test bugs");
+    }
 }

@@ -14,7 +14,7 @@ cluster:
   name: upgrade
   etcd: {members: 1, nodes: 3, version: "{{ .vars.etcd }}"}
 knownBad:
-- etcd: {"3.5": "<=3.5.19"}
+- etcd: {"3.5": ">=3.5.1, <=3.5.19"}
   issue: etcd-io/etcd#19557
   fails: {step: etcd3 is upgraded, error: too many learner members in cluster}
 tasks:
