@@ -194,6 +194,8 @@ fn a_bad_command_line_is_exit_2() {
         &["exec", "node"],
         &["report", "--issue", "--rounds", "rounds.jsonl"],
         &["qualify", "v1.37.3"],
+        &["qualify", "v1.37.3", "--list"],
+        &["qualify", "v1.37.3", "--image", "a:1", "--against", "v1.37.3", "--against-image", "a:1"],
         &["qualify", "v1.37", "--against", "v1.36.3"],
         &["qualify", "v1.36.3", "--against", "1.36.3"],
     ] {
@@ -215,6 +217,23 @@ fn versions_are_compared_by_ledgers_of_other_machines() {
     assert_eq!(output.status.code(), Some(102), "{}", error(&output));
     let page = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(page.starts_with("# Kubernetes v1.36.3 compared with v1.35.4\n") && page.contains("failed in 1 of 15 rounds"), "{page}");
+}
+
+#[test]
+fn qualify_lists_its_tests_and_plans_without_an_engine() {
+    let listed = String::from_utf8_lossy(&joinder(&["qualify", "--list"]).stdout).into_owned();
+    assert!(listed.starts_with("join/parallel\n") && listed.contains("\nlifecycle/upgrade\n"), "{listed}");
+    let without_upgrade = joinder(&["qualify", "v1.37.3", "--against", "v1.35.4", "--list"]);
+    assert_eq!(String::from_utf8_lossy(&without_upgrade.stdout), listed.replace("lifecycle/upgrade\n", ""));
+
+    let dir = tempfile::tempdir().expect("a folder");
+    let folder = dir.path().join("new");
+    let options = ["--image", "my/node:fix", "--dry-run", "--artifacts", folder.to_str().expect("UTF-8")];
+    let output = joinder(&[&["qualify", "v1.37.3", "--against", "v1.37.3"][..], &options].concat());
+
+    let plan = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(0), "{}", error(&output));
+    assert!(plan.contains("next:   join/parallel with v1.37.3 (my/node:fix)\n") && !folder.exists(), "{plan}");
 }
 
 #[test]

@@ -122,6 +122,9 @@ pub(super) struct RunArgs {
     pub(super) rounds: RoundArgs,
     #[command(flatten)]
     pub(super) nodes: NodeArgs,
+    /// Node image that the last `upgrade` of a workflow goes to [default: by version]
+    #[arg(long, value_name = "IMAGE")]
+    pub(super) upgrade_image: Option<String>,
     /// Folder for events and logs [default: $ARTIFACTS, else ./_artifacts/RUN]
     #[arg(long, value_name = "DIR")]
     pub(super) artifacts: Option<PathBuf>,
@@ -200,6 +203,9 @@ pub(super) struct NodeArgs {
     /// Node image, pulled if missing; kind's images work too, such as `kindest/node:v1.36.4` [default: by version]
     #[arg(long)]
     pub(super) image: Option<String>,
+    /// Only `run` has a flag for it.
+    #[arg(skip)]
+    pub(super) upgrade_image: Option<String>,
     /// Keep the cluster, also after a failure
     #[arg(long)]
     pub(super) retain: bool,

@@ -1,18 +1,22 @@
 //! The images that a planned workflow runs with.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
 
-use super::EnvironmentError;
 use super::args::NodeArgs;
+use super::{EnvironmentError, UsageError};
 use crate::cluster::Images;
 use crate::engine::image::find::{self, reference};
 use crate::engine::image::version::VersionRequest;
 use crate::engine::image::{ImageError, ImageProvider, Published, is_own_build, node_versions};
 use crate::engine::{Image, label};
+use crate::event::UsedImage;
 use crate::runner::{Plan, Step};
 use crate::step::Upgrade;
+
+/// As `docker images` prints an ID.
+const SHORT_ID_LENGTH: usize = 12;
 
 /// Gets all images of a plan before its first node starts.
 pub(super) async fn provide(plan: &Plan, args: &NodeArgs, provider: &ImageProvider<'_>) -> anyhow::Result<Images> {
@@ -24,6 +28,8 @@ pub(super) async fn provide(plan: &Plan, args: &NodeArgs, provider: &ImageProvid
         images.etcd.clone_from(&plan.cluster.etcd.version);
     }
 
+    images.used = Some(describe(&image, image_name(plan, args), &images));
+
     for version in node_kubernetes_versions(plan) {
         let image = provider.node_image(Some(version), None).await?;
         images.others.insert(version.to_owned(), reference(&image).to_owned());
@@ -32,7 +38,7 @@ pub(super) async fn provide(plan: &Plan, args: &NodeArgs, provider: &ImageProvid
         let image = provider.etcd_image(Some(version)).await?;
         images.more_etcd.insert(version.to_owned(), reference(&image).to_owned());
     }
-    images.upgrades = upgrade_images(plan, &images, provider).await?;
+    add_upgrade_images(plan, args.upgrade_image.as_deref(), &mut images, provider).await?;
     if let Some(version) = cluster_api_version(plan) {
         let image = find::cluster_api(provider.runtime, version).await?;
         images.management = Some(Box::new(with_versions(&image, provider).await?));
@@ -105,14 +111,25 @@ async fn with_versions(node_image: &Image, provider: &ImageProvider<'_>) -> Resu
     })
 }
 
-/// The images of the upgrades that will run, by the versions that their steps name.
-async fn upgrade_images(
-    plan: &Plan,
-    first: &Images,
-    provider: &ImageProvider<'_>,
-) -> anyhow::Result<BTreeMap<(String, Option<String>), Images>> {
-    let mut upgrades = BTreeMap::new();
-    let mut running = first.clone();
+/// What a record says of a node image that is asked for by this name.
+pub(super) async fn describe_node_image(image: &Image, name: &str, provider: &ImageProvider<'_>) -> Result<UsedImage, ImageError> {
+    Ok(describe(image, Some(name), &with_versions(image, provider).await?))
+}
+
+fn describe(image: &Image, name: Option<&str>, versions: &Images) -> UsedImage {
+    let short_id = image.id.trim_start_matches("sha256:").chars().take(SHORT_ID_LENGTH).collect();
+    UsedImage {
+        name: name.unwrap_or(&versions.node).to_owned(),
+        kubernetes: versions.kubernetes.clone().unwrap_or_default(),
+        etcd: versions.etcd.clone().unwrap_or_default(),
+        own_id: is_own_build(image, name).then_some(short_id),
+    }
+}
+
+/// Gets the images of the upgrades that will run. `name` is the image of the last one.
+async fn add_upgrade_images(plan: &Plan, name: Option<&str>, images: &mut Images, provider: &ImageProvider<'_>) -> anyhow::Result<()> {
+    let last_versions = plan.tasks.iter().rev().find_map(|task| as_upgrade(&task.step)).map(Upgrade::versions);
+    let mut running = images.clone();
 
     for task in &plan.tasks {
         let Some(upgrade) = as_upgrade(&task.step) else { continue };
@@ -122,12 +139,40 @@ async fn upgrade_images(
         }
         upgrade.follows(kubernetes.unwrap_or_default()).map_err(|why| EnvironmentError(format!("task {:?}: {why}", task.name)))?;
 
-        let image = provider.node_image(Some(&upgrade.to), upgrade.etcd.as_deref()).await;
+        // a workflow may upgrade its nodes in several steps
+        let name = name.filter(|_| last_versions == Some(upgrade.versions()));
+        let image = match name {
+            Some(name) => provider.named(name).await,
+            None => provider.node_image(Some(&upgrade.to), upgrade.etcd.as_deref()).await,
+        };
         let image = image.with_context(|| format!("task {:?} needs another node image", task.name))?;
         running = with_versions(&image, provider).await?;
-        upgrades.insert(upgrade.versions(), running.clone());
+
+        let used = describe(&image, name, &running);
+        if name.is_some() {
+            check_upgrade_image(&used, upgrade, &task.name)?;
+            images.is_own |= used.own_id.is_some();
+        }
+        images.last_upgrade = Some(used);
+        images.upgrades.insert(upgrade.versions(), running.clone());
     }
-    Ok(upgrades)
+    Ok(())
+}
+
+/// The plan was checked with the versions that the step names, so the image must have them.
+fn check_upgrade_image(image: &UsedImage, upgrade: &Upgrade, task: &str) -> anyhow::Result<()> {
+    let (has, wanted) = (image.kubernetes.trim_start_matches('v'), upgrade.to.trim_start_matches('v'));
+    let has_kubernetes = has.strip_prefix(wanted).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '-', '+']));
+    let has_etcd = upgrade.etcd.as_ref().is_none_or(|etcd| etcd.trim_start_matches('v') == image.etcd);
+
+    if !has_kubernetes || !has_etcd {
+        let etcd = upgrade.etcd.as_ref().map(|etcd| format!(" and etcd {etcd}")).unwrap_or_default();
+        bail!(UsageError(format!(
+            "--upgrade-image {} has Kubernetes {} and etcd {}, but task {task:?} upgrades to {}{etcd}; name another image, or change the step",
+            image.name, image.kubernetes, image.etcd, upgrade.to
+        )));
+    }
+    Ok(())
 }
 
 /// The versions of nodes that differ from the cluster's.
@@ -204,6 +249,30 @@ mod tests {
             assert_eq!(needs_compiler, cluster_api_version(&plan).is_some(), "{}: {needs:?}", plan.file);
         }
         assert!(provided > 20, "only {provided} cases run with kind's images alone");
+    }
+
+    /// The images of `lifecycle/upgrade`, from v1.36 to v1.37, with an own build of this version as its target.
+    async fn with_upgrade_image(version: &str) -> anyhow::Result<Images> {
+        let (engine, cache, stop) = (new_engine(), tempfile::tempdir().expect("a folder"), Stop::new());
+        engine.publish("my/node:fix", [("/kind/version".to_owned(), version.into())]);
+        let cache = cache.path().to_owned();
+        let provider = ImageProvider { runtime: &engine, published: Published::built_in(), cache, stop: &stop, say: &|_| {} };
+
+        let args = NodeArgs { upgrade_image: Some("my/node:fix".into()), ..NodeArgs::default() };
+        provide(&plans("lifecycle/upgrade")[0], &args, &provider).await
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_upgrade_goes_to_the_image_that_is_named_for_it() {
+        let images = with_upgrade_image("v1.37.0").await.expect("it fits");
+
+        let targets: Vec<&str> = images.upgrades.values().map(|target| target.node.as_str()).collect();
+        assert_eq!(targets, ["my/node:fix"]);
+        assert!(images.is_own && images.last_upgrade.is_some_and(|image| image.own_id.is_some()));
+        assert_eq!(images.used.expect("described").own_id, None);
+
+        let error = with_upgrade_image("v1.36.4").await.expect_err("another version").to_string();
+        assert!(error.contains("has Kubernetes v1.36.4") && error.contains("upgrades to v1.37;"), "{error}");
     }
 
     #[test]

@@ -91,11 +91,12 @@ fn has_choice(plan: &Plan, recorded: &[(String, String)]) -> bool {
 }
 
 /// Options that change what runs in the nodes.
-pub(super) fn options(nodes: &NodeArgs) -> [(&'static str, Option<String>); 6] {
+pub(super) fn options(nodes: &NodeArgs) -> [(&'static str, Option<String>); 7] {
     let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
     [
         ("--name", nodes.name.clone()),
         ("--image", nodes.image.clone()),
+        ("--upgrade-image", nodes.upgrade_image.clone()),
         ("--kubeadm", path(&nodes.kubeadm)),
         ("--kubelet", path(&nodes.kubelet)),
         ("--etcd", path(&nodes.etcd)),

@@ -58,7 +58,8 @@ fn request(args: &RunArgs, style: OutputStyle, run: &str) -> Request {
     Request { name: args.nodes.name.clone(), cases: args.select.cases.clone(), artifacts, ..files::request(&args.vars) }
 }
 
-pub(super) async fn run(args: RunArgs, style: OutputStyle) -> Ended {
+pub(super) async fn run(mut args: RunArgs, style: OutputStyle) -> Ended {
+    args.nodes.upgrade_image = args.upgrade_image.take();
     multiply_limits(args.nodes.patience);
     let run = random::word(8)?;
     let request = request(&args, style, &run);

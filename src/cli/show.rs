@@ -27,7 +27,8 @@ pub(super) fn data(output: Output, names: &str, text: &str, all: &Value) -> Ende
     }
 }
 
-fn table<const N: usize>(head: [&str; N], mut rows: Vec<[String; N]>) -> String {
+/// Columns of equal width.
+pub(super) fn table<const N: usize>(head: [&str; N], mut rows: Vec<[String; N]>) -> String {
     rows.insert(0, head.map(str::to_owned));
     let widths: Vec<usize> = (0..N).map(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0)).collect();
     let line = |row: &[String; N]| {

@@ -10,6 +10,7 @@ use super::pick::means;
 use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
 use crate::cluster::node::Role;
 use crate::engine::api::Subnet;
+use crate::event::UsedImage;
 use crate::sys::wait::patience;
 use crate::workflow::{ClusterSpec, Discovery, NodeVersion, Path};
 
@@ -31,8 +32,12 @@ const LOAD_BALANCER_HOST: u8 = 2;
 pub struct Images {
     /// The node image's name.
     pub node: String,
-    /// Whether it is the user's own build, and not the image of a release.
+    /// Whether it or the image of an upgrade is the user's own build, and not the image of a release.
     pub is_own: bool,
+    /// What the record says of it.
+    pub used: Option<UsedImage>,
+    /// What the record says of the image that the last upgrade goes to.
+    pub last_upgrade: Option<UsedImage>,
     /// Its Kubernetes version, `v1.36.3`; `None`: read it from a node, since the image has no label.
     pub kubernetes: Option<String>,
     /// Its etcd version, `3.6.16`; `None`: kubeadm's default.

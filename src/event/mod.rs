@@ -34,7 +34,7 @@ pub use state::{
     Measure, NodeState, Noise, Passage, Probe, Register, RegisterCall, Seen, Shown, Sight, Since, State, Step, Stretch, Task, TaskState,
 };
 pub use verdict::{Judgement, Outcome, StepFailure, Verdict};
-pub use what::{CasePlan, Entry, Event, Moment, TaskPlan, Work};
+pub use what::{CasePlan, Entry, Event, Moment, TaskPlan, UsedImage, Work};
 
 /// Version of the event stream's format, in its first event. Increased when readers have to change.
 pub const FORMAT: u32 = 4;

@@ -366,12 +366,32 @@ pub struct CasePlan {
     /// Whether the user named an image that is not a release, so that its versions do not say which bugs it has.
     #[serde(default)]
     pub own_image: bool,
+    /// The image that the cluster is created from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_image: Option<Box<UsedImage>>,
+    /// The image that the last step `upgrade` goes to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade_image: Option<Box<UsedImage>>,
     /// Whether an inconclusive invariant lacks evidence that joinder tried to collect. In events of joinder 0.2.0 and older, it
     /// may as well have had nothing to judge.
     #[serde(default)]
     pub requires_evidence: bool,
     /// The workflow of this case, with imports, variables and matrix resolved. It can be read like a file and gives the same plan.
     pub workflow: Value,
+}
+
+/// An image that a case runs with.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UsedImage {
+    /// Its name; as the user wrote it, if they did.
+    pub name: String,
+    /// Its version of Kubernetes; empty for etcd alone.
+    pub kubernetes: String,
+    /// Its version of etcd; empty if that is not known.
+    pub etcd: String,
+    /// Its short ID, if it is the user's own build: that may be built again under the same name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_id: Option<String>,
 }
 
 /// A task as planned.

@@ -13,6 +13,9 @@ use crate::workflow::{Demand, Residue};
 /// Stands before the issue in the name of a verdict on `knownBad`.
 pub(crate) const KNOWN_BAD: &str = "known bad: ";
 
+/// The name of the verdict that an own build has a known bug, and that something else has failed in the same task.
+pub(crate) const BESIDES_KNOWN_BUG: &str = "besides the known bug";
+
 /// A known failure. With these versions, failing in exactly this way is `known`. Any other failure counts, and so does a pass, unless
 /// `strict: false`.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -224,7 +227,22 @@ impl FailedTask<'_> {
             };
             judgements.push(entry.judgement(affected, verdict, saw));
         }
+        judgements.extend(self.judge_rest_of_own_build(entries, builds));
         Explanation { verdict, judgements }
+    }
+
+    /// The verdict on failures that the bugs of an own build do not explain; `None` if it shows no bug, or has no other failure.
+    fn judge_rest_of_own_build(&self, entries: &[KnownBad], builds: &Builds) -> Option<Judgement> {
+        let possible = entries.iter().filter(|entry| entry.affects(builds) == Affected::Perhaps);
+        let shown: Vec<&KnownBad> = possible.filter(|entry| entry.shows_in(self) == Verdict::Known).collect();
+        let rest: Vec<&Failure> =
+            self.failures.iter().filter(|failure| shown.iter().all(|entry| entry.excuses(failure, self) != Verdict::Known)).collect();
+        if shown.is_empty() || rest.is_empty() {
+            return None;
+        }
+
+        let (name, wanted) = (BESIDES_KNOWN_BUG.to_owned(), "nothing else fails".to_owned());
+        Some(Judgement { name, verdict: Verdict::Fail, wanted, saw: list(rest), evidence: Vec::new() })
     }
 
     /// What to add to an entry that is about this task, but does not say which of its expectations the bug breaks.
@@ -384,7 +402,13 @@ mod tests {
 
         let failures = [join("cp-2", BUG)];
         let task = FailedTask { name: "join", failures: &failures, residues: &Residues::new(), expectations: 0 };
-        let unfixed = task.explain(&[entry], &own_build());
+        let entries = [entry];
+        let unfixed = task.explain(&entries, &own_build());
         assert!(unfixed.verdict == Verdict::Fail && unfixed.judgements[0].saw.starts_with("this build has the bug"), "{unfixed:?}");
+        assert_eq!(unfixed.judgements.len(), 1);
+
+        let more = [join("cp-2", BUG), join("cp-3", "timed out")];
+        let rest = FailedTask { failures: &more, ..task }.explain(&entries, &own_build()).judgements.remove(1);
+        assert_eq!((rest.name.as_str(), rest.saw.as_str()), (BESIDES_KNOWN_BUG, "timed out"));
     }
 }

@@ -17,7 +17,7 @@ use super::markdown::markdown;
 use super::rebuild::line;
 use super::rounds::{Outcome, Tally};
 use super::tone::shorten;
-use crate::event::{Case, INVARIANTS, State, Task, Verdict, Work};
+use crate::event::{Case, INVARIANTS, State, Task, UsedImage, Verdict, Work};
 use crate::sys::file::{open_regular, replaceable};
 use crate::sys::secret::{self, MASK};
 
@@ -26,6 +26,10 @@ const FORMAT: u32 = 1;
 
 /// Maximum length of a reason: enough for the whole errors of many kubeadm commands.
 const REASON: usize = 64_000;
+
+const INVALID: &str = "not a valid round";
+const NEWER_FORMAT: &str = "newer format; use the joinder version that wrote them";
+const WHAT_A_LEDGER_IS: &str = "name a file rounds.jsonl, which `joinder qualify` and `joinder run --repeat` write";
 
 /// A round of a case. The keys are described in `docs/reference/ledgers.md`.
 #[derive(Debug, Serialize, Deserialize)]
@@ -43,6 +47,12 @@ pub struct Entry {
     pub(super) kubernetes: String,
     pub(super) etcd: String,
     pub(super) image: String,
+    /// The image's short ID, if it is the user's own build.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    own_id: Option<String>,
+    /// The image that the last step `upgrade` goes to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) upgrade: Option<UsedImage>,
     pub(super) custom: Vec<String>,
     round: u32,
     seed: u64,
@@ -62,6 +72,13 @@ pub(super) struct Reason {
     /// The task, and the expectation if one failed.
     pub(super) check: String,
     pub(super) saw: String,
+}
+
+impl Reason {
+    /// The name of the task.
+    pub(super) fn task(&self) -> &str {
+        self.check.split(" / ").next().unwrap_or_default()
+    }
 }
 
 /// In milliseconds; `None` if there was no such work.
@@ -100,7 +117,9 @@ impl Entry {
             index: case.choice.iter().any(|(_, value)| value.contains(MASK)).then_some(case.index),
             kubernetes: case.kubernetes.clone(),
             etcd: case.etcd.clone(),
-            image: case.image.clone(),
+            image: case.node_image.as_ref().map_or(&case.image, |image| &image.name).clone(),
+            own_id: case.node_image.as_ref().and_then(|image| image.own_id.clone()),
+            upgrade: case.upgrade_image.clone(),
             custom: case.custom.clone(),
             round: case.round,
             seed: case.seed,
@@ -124,10 +143,21 @@ impl Entry {
         })
     }
 
+    /// The image that the cluster was created from.
+    pub(super) fn node_image(&self) -> UsedImage {
+        UsedImage { name: self.image.clone(), kubernetes: self.kubernetes.clone(), etcd: self.etcd.clone(), own_id: self.own_id.clone() }
+    }
+
     /// Its row in the table: a name such as `join/matrix order=serial, custom kubeadm`, and the versions of Kubernetes and etcd.
     fn row(&self) -> [String; 3] {
         let case = format!("{} {}", self.workflow, self.case);
-        let name = [&[case.trim_end().to_owned()], &self.custom[..]].concat().join(", custom ");
+        let mut parts = [&[case.trim_end().to_owned()], &self.custom[..]].concat();
+        parts.extend(self.own_id.as_ref().map(|id| format!("image {} ({id})", self.image)));
+        if let Some(UsedImage { name, own_id: Some(id), .. }) = &self.upgrade {
+            parts.push(format!("upgrade image {name} ({id})"));
+        }
+        let name = parts.join(", custom ");
+
         // clusters with only etcd have no Kubernetes version
         let version = |version: &String| if version.is_empty() { "–".to_owned() } else { version.clone() };
         [name, version(&self.kubernetes), version(&self.etcd)]
@@ -244,8 +274,9 @@ pub(super) struct Rounds {
 pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
     let (mut rounds, mut places) = (Rounds::default(), BTreeMap::new());
     for path in files {
+        refuse_folder(path)?;
         let mut skipped: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
-        let (mut number, mut is_empty) = (0, true);
+        let (mut number, mut is_empty, mut has_round) = (0, true, false);
         let failed = |e: io::Error| io::Error::new(e.kind(), format!("cannot read {}: {e}", path.display()));
         let mut reader = BufReader::new(open_regular(path).map_err(failed)?);
         while let Some((bytes, whole)) = line(&mut reader).map_err(failed)? {
@@ -254,6 +285,7 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
                 is_empty = false;
                 let why = match parse(part, whole) {
                     Ok(round) => {
+                        has_round = true;
                         let place = *places.entry((round.run.clone(), round.row(), round.round, round.index)).or_insert(rounds.all.len());
                         let Some(counted) = rounds.all.get_mut(place) else {
                             rounds.all.push(round);
@@ -273,6 +305,10 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
             rounds.is_incomplete = true;
             rounds.doubts.push(format!("{} is empty", path.display()));
         }
+        if !has_round && skipped.contains_key(INVALID) && !skipped.contains_key(NEWER_FORMAT) {
+            rounds.doubts.push(format!("{} is not a ledger: none of its lines is a round; {WHAT_A_LEDGER_IS}", path.display()));
+            continue;
+        }
         for (why, lines) in skipped {
             rounds.doubts.extend(lines.first().map(|first| match lines.len() {
                 1 => format!("{}: line {first} skipped: {why}", path.display()),
@@ -283,6 +319,15 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
 
     mask_rounds(&mut rounds.all);
     Ok(rounds)
+}
+
+fn refuse_folder(path: &Path) -> io::Result<()> {
+    if !path.is_dir() {
+        return Ok(());
+    }
+    let ledger = path.join("rounds.jsonl");
+    let advice = if ledger.is_file() { format!("name the ledger in it: {}", ledger.display()) } else { WHAT_A_LEDGER_IS.to_owned() };
+    Err(io::Error::new(io::ErrorKind::InvalidInput, format!("{} is a folder; {advice}", path.display())))
 }
 
 /// Ledgers of joinder 0.2.0 may contain secrets.
@@ -317,9 +362,9 @@ fn parts(line: &[u8]) -> Vec<&[u8]> {
 /// A round, or why it is skipped. `whole`: its line has an end.
 fn parse(bytes: &[u8], whole: bool) -> Result<Entry, &'static str> {
     if serde_json::from_slice::<Head>(bytes).is_ok_and(|head| head.format > FORMAT) {
-        return Err("newer format; use the joinder version that wrote them");
+        return Err(NEWER_FORMAT);
     }
-    let invalid = if whole { "not a valid round" } else { "the last line is incomplete" };
+    let invalid = if whole { INVALID } else { "the last line is incomplete" };
     let mut round: Entry = serde_json::from_slice(bytes).map_err(|_| invalid)?;
     if round.outcome == Outcome::Failed && round.reasons.is_empty() {
         round.reasons.push(Reason { check: "unknown".into(), saw: "the ledger has no reason".into() });
@@ -415,6 +460,26 @@ mod tests {
             let Merged { table, doubts } = with_changed_copy(from, to);
             assert!(doubts.is_empty() && table.contains(from) && table.contains(to), "{doubts:?}\n{table}");
         }
+    }
+
+    #[test]
+    fn an_own_image_has_rows_of_its_own() {
+        let Merged { table, doubts } = with_changed_copy(r#""custom":"#, r#""own_id":"0123456789ab","custom":"#);
+        assert!(doubts.is_empty() && table.matches("(0123456789ab) |").count() == 1, "{doubts:?}\n{table}");
+    }
+
+    #[test]
+    fn a_folder_and_another_kind_of_file_get_advice() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let path = ledger(dir.path());
+
+        let error = read(&[dir.path().join("new")]).expect_err("a folder").to_string();
+        assert!(error.ends_with(&format!("is a folder; name the ledger in it: {}", path.display())), "{error}");
+        assert!(read(&[dir.path().to_owned()]).expect_err("a folder").to_string().ends_with(WHAT_A_LEDGER_IS));
+
+        std::fs::write(&path, "# Kubernetes\n\n{\"seq\":1}\n").expect("written");
+        let rounds = read(&[path]).expect("read");
+        assert!(rounds.is_incomplete && matches!(&rounds.doubts[..], [doubt] if doubt.contains("is not a ledger")), "{rounds:?}");
     }
 
     #[test]

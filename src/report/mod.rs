@@ -45,7 +45,7 @@ pub use kinder::KinderLines;
 pub use ledger::{Entry as LedgerEntry, merge};
 pub use line::plain_words as words;
 pub use mode::{harmless, harmless_json, printable};
-pub use qualify::{Comparison, Finding, Side, Test};
+pub use qualify::{Candidate, Comparison, Finding, Side, Test};
 pub use rebuild::{RebuildError, events, rebuild};
 pub use screen::{Screen, reader_gone};
 pub use summary::Written;

@@ -143,6 +143,19 @@ fn a_qualify_folder_gives_the_same_findings() {
     }
 }
 
+#[test]
+fn a_qualify_folder_continues_with_its_etcd_and_its_results() {
+    let folder = Folder::new();
+    folder.write("qualify/rounds.jsonl", &SECOND.read("qualify/rounds.jsonl.gz"));
+
+    let output = folder.joinder("qualify v1.37.3 --against v1.36.3 --artifacts qualify --dry-run", 0);
+
+    assert_eq!(warnings(&output.stderr), [""; 0]);
+    assert_eq!(output.stdout.matches("with etcd 3.6.16, as in the ledger").count(), 2, "{output:?}");
+    let new_results = output.stdout.lines().filter_map(|line| line.split("  ").filter(|cell| !cell.is_empty()).nth(1));
+    assert_eq!(new_results.filter(|result| result.contains("passed") || result.contains("failed")).count(), 37, "{output:?}");
+}
+
 /// The workflows in a section of the page of `qualify`, one for each case.
 fn tests_below<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
     let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap_or_default();

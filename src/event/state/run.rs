@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{ClusterState, evidence};
-use crate::event::{Entry, Event, INVARIANTS, Judgement, Outcome, TaskPlan, Verdict, Work};
+use crate::event::{Entry, Event, INVARIANTS, Judgement, Outcome, TaskPlan, UsedImage, Verdict, Work};
 use crate::sys::clock::Stamp;
 
 /// Last lines of output that are kept of each task.
@@ -155,6 +155,10 @@ pub struct Case {
     pub kubernetes: String,
     /// Version of etcd in the image.
     pub etcd: String,
+    /// What tells the node image from others; `None` in old records.
+    pub node_image: Option<UsedImage>,
+    /// The image that the last step `upgrade` goes to.
+    pub upgrade_image: Option<UsedImage>,
     /// Programs that the user provided instead of the image's, and the time limits if `--patience` extended them.
     pub custom: Vec<String>,
     /// Variables set on the command line.
@@ -331,6 +335,8 @@ impl Case {
             image,
             kubernetes,
             etcd,
+            node_image: plan.node_image.map(|image| *image),
+            upgrade_image: plan.upgrade_image.map(|image| *image),
             custom: plan.replaced.into_iter().chain((plan.patience > 1).then(|| format!("limits × {}", plan.patience))).collect(),
             vars,
             is_old_record: !plan.requires_evidence,
