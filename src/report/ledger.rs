@@ -465,7 +465,7 @@ mod tests {
     #[test]
     fn an_own_image_has_rows_of_its_own() {
         let Merged { table, doubts } = with_changed_copy(r#""custom":"#, r#""own_id":"0123456789ab","custom":"#);
-        assert!(doubts.is_empty() && table.matches("(0123456789ab) |").count() == 1, "{doubts:?}\n{table}");
+        assert!(doubts.is_empty() && table.matches("0123456789ab").count() == 1, "{doubts:?}\n{table}");
     }
 
     #[test]

@@ -306,7 +306,7 @@ fn an_own_build_and_its_release_are_two_sides() {
 
     let comparison = compare(own_candidate(), release(NEW), None, &all);
     assert_eq!(results(&comparison, 1), ["passed", "failed"]);
-    assert!(comparison.page().0.contains("# Kubernetes v1.37.3 (my/node:fix) compared with v1.37.3\n"));
+    assert!(comparison.page().0.contains("# Kubernetes v1.37.3 \\(my/node:fix\\) compared with v1.37.3\n"));
 
     let of_releases = comparison_of(&all);
     assert_eq!(results(&of_releases, 1), ["failed", "not run"]);
