@@ -40,19 +40,45 @@ step() {
 # manifest KEY: a text in Cargo.toml, such as the version
 manifest() { sed -n "s/^$1 = \"\(.*\)\"$/\1/p" "$ROOT/Cargo.toml" | sed -n 1p; }
 
-# The engine that joinder takes: DOCKER_HOST, else the usual socket. By its API, since a `docker` in PATH may be a client
-# of something else.
-SOCKET=${DOCKER_HOST:-unix:///var/run/docker.sock}
+# json_text KEY FILE: without jq, which may not be installed yet
+json_text() { sed -n "s/.*\"$1\": *\"\([^\"]*\)\".*/\1/p" "$2" 2>/dev/null || true; }
+
+# The engine that joinder takes (src/engine/docker/endpoint.rs): DOCKER_HOST, else that of Docker's context, else a usual socket.
+engine_address() {
+  local config=${DOCKER_CONFIG:-${HOME:-/root}/.docker} context address
+  context=${DOCKER_CONTEXT:-$(json_text currentContext "$config/config.json")}
+
+  if [ -n "${DOCKER_HOST:-}" ]; then
+    echo "$DOCKER_HOST"
+  elif [ "${context:-default}" != default ]; then
+    address=$(json_text Host "$config/contexts/meta/$(printf %s "$context" | sha256sum | cut -d' ' -f1)/meta.json")
+    echo "${address:-the missing context $context}"
+  elif [ ! -e /var/run/docker.sock ] && [ -e /run/podman/podman.sock ]; then
+    echo unix:///run/podman/podman.sock
+  else
+    echo unix:///var/run/docker.sock
+  fi
+}
+
+# By its API, since a `docker` in PATH may be a client of something else.
+SOCKET=$(engine_address)
 engine() { curl -sS --fail --max-time 20 --noproxy '*' --unix-socket "${SOCKET#unix://}" "http://engine$1"; }
 engine_answers() { [ "$(engine /_ping 2>/dev/null)" = OK ]; }
 
-# install_tool CRATE VERSION PROGRAM: a program that Debian does not have. Compiling it takes minutes, so conda-forge's build is preferred.
+# install_tool NAME VERSION PROGRAM [GO_PACKAGE]: a program that Debian does not have, from a crate of this name or from a Go package.
+# Compiling it takes minutes, so conda-forge's build is preferred.
 install_tool() {
   local dir=${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/joinder/tools/$1-$2
   PATH=$dir/bin:$PATH
-  [[ $("$3" --version 2>/dev/null) = *" "*"$2" ]] ||
-    micromamba create --quiet --yes --prefix "$dir" --override-channels --channel conda-forge "$1=$2" 2>/dev/null ||
+  if [[ $("$3" --version 2>/dev/null | sed -n 1p) =~ (^|[ v])"$2"$ ]]; then return; fi
+  if micromamba create --quiet --yes --prefix "$dir" --override-channels --channel conda-forge "$1=$2" 2>/dev/null; then return; fi
+
+  if [ -n "${4:-}" ]; then
+    command -v go >/dev/null || fail "$3 $2 is missing: install it, or Go or micromamba, with which this script gets it"
+    GOBIN=$dir/bin go install "$4@v$2"
+  else
     CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off cargo install --locked "$1@$2"
+  fi
 }
 
 # build_joinder: builds the program; joinder_path says where it is (.cargo/config.toml adds the host's triple, CARGO_TARGET_DIR may too).

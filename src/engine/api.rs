@@ -267,7 +267,7 @@ pub trait Runtime: Send + Sync {
     async fn load(&self, archive: &Path) -> Result<()>;
     /// Builds and names an image from a build context with a `Dockerfile`, using the engine's builder. Returns the builder's output.
     async fn build(&self, name: &str, context: Tar) -> Result<String>;
-    /// Pulls an image. The engine uses its own credentials and proxies.
+    /// Pulls an image, with the credentials of `docker login`. The engine uses its own proxies.
     async fn pull(&self, name: &str, progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()>;
     /// Removes an image's name; the last name also removes the image.
     async fn remove_image(&self, name: &str) -> Result<()>;
@@ -297,7 +297,7 @@ pub enum Fault {
     Denied,
     /// The engine is too old for joinder.
     TooOld,
-    /// No such container, network, volume, image or exec.
+    /// No such container, network, volume, image or exec; or a registry does not give the image to this user.
     NotFound,
     /// The name is taken.
     NameTaken,

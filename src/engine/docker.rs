@@ -1,9 +1,9 @@
 //! Docker's API. No other file uses bollard.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::io::Write;
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -17,8 +17,8 @@ use bollard::models::{
 };
 use bollard::query_parameters as query;
 use futures_util::{StreamExt, TryStreamExt};
+use nix::sys::statfs::{self, statfs};
 use tokio::fs::File;
-use tokio::time::{Instant, sleep_until};
 use tokio_util::io::ReaderStream;
 
 use super::api::{
@@ -27,11 +27,13 @@ use super::api::{
 };
 use super::archive::Tar;
 use super::label::Labels;
-use crate::sys::clock::human;
-use crate::sys::env;
-use crate::sys::wait::extended;
 
+mod endpoint;
 mod exec;
+mod login;
+mod pull;
+
+pub use endpoint::{Endpoint, Origin};
 
 /// bollard's timeout for requests, in seconds. [`super::deadline::Deadline`] has shorter timeouts for each call.
 const REQUEST_LIMIT: u64 = 3600;
@@ -39,12 +41,10 @@ const REQUEST_LIMIT: u64 = 3600;
 const MIN_API: (usize, usize) = (1, 41);
 /// Size of the pieces in which image archives are read.
 const PIECE: usize = 1 << 20;
-/// How long a download may go without new data.
-const IDLE_PULL: Duration = Duration::from_mins(3);
 /// Number of lines of a failed build's output in the error.
 const LAST_LINES: usize = 10;
-/// Docker's socket, and that of a Podman that runs as root.
-const DEFAULT_SOCKETS: [&str; 2] = ["unix:///var/run/docker.sock", "unix:///run/podman/podman.sock"];
+/// The option of a network that limits the size of its packets.
+const MTU: &str = "com.docker.network.driver.mtu";
 
 /// A connection to Docker.
 pub struct DockerEngine {
@@ -52,47 +52,52 @@ pub struct DockerEngine {
     socket: String,
     /// The process that listens on the socket.
     pid: Option<i32>,
+    /// The folder with the user's logins.
+    config_dir: Option<PathBuf>,
 }
 
 impl DockerEngine {
-    /// Connects to `DOCKER_HOST`, or to the first default socket that exists, and negotiates an API version.
+    /// Connects to the engine that the `docker` program would use, and negotiates an API version.
     ///
     /// # Errors
     /// [`Fault::Unreachable`], [`Fault::Denied`], [`Fault::TooOld`].
     pub async fn connect() -> Result<Self> {
-        let exists = |socket: &&str| Path::new(socket.trim_start_matches("unix://")).exists();
-        let found = DEFAULT_SOCKETS.into_iter().find(exists).unwrap_or(DEFAULT_SOCKETS[0]);
-        Self::at(&env::var("DOCKER_HOST").unwrap_or_else(|| found.to_owned())).await
+        let engine = Self::connect_to(&Endpoint::choose()?).await?;
+        Ok(Self { config_dir: endpoint::config_dir(), ..engine })
     }
 
-    /// Connects to `unix://PATH`.
+    /// Connects to `unix://PATH`, without the user's logins.
     ///
     /// # Errors
     /// As [`DockerEngine::connect`].
     pub async fn at(socket: &str) -> Result<Self> {
-        let op = "reach the container engine at";
-        let failed = |fault, said| RuntimeError { op, target: socket.to_owned(), said, fault };
-        if !socket.starts_with("unix://") {
-            let said = "only unix:// sockets are supported; set DOCKER_HOST to one, or unset it".to_owned();
-            return Err(failed(Fault::Other, said));
-        }
-        let path = socket.trim_start_matches("unix://");
+        Self::connect_to(&Endpoint { address: socket.to_owned(), origin: Origin::Variable }).await
+    }
+
+    async fn connect_to(endpoint: &Endpoint) -> Result<Self> {
+        let (op, socket, path) = ("reach the container engine at", &endpoint.address, endpoint.socket()?);
+
         // Connect directly first: the API client does not distinguish a missing socket from missing permission.
-        let pid = match tokio::net::UnixStream::connect(path).await {
-            // 0 is a process in another pid namespace
-            Ok(stream) => stream.peer_cred().ok().and_then(|peer| peer.pid()).filter(|pid| *pid > 0),
-            Err(e) => {
-                let fault = if e.kind() == std::io::ErrorKind::PermissionDenied { Fault::Denied } else { Fault::Unreachable };
-                return Err(failed(fault, e.to_string()));
-            }
-        };
+        let stream = tokio::net::UnixStream::connect(path).await.map_err(|error| endpoint.unreachable(&error))?;
+        // 0 is a process in another pid namespace
+        let pid = stream.peer_cred().ok().and_then(|peer| peer.pid()).filter(|pid| *pid > 0);
+        drop(stream);
+
         let api = Docker::connect_with_unix(path, REQUEST_LIMIT, bollard::API_DEFAULT_VERSION).map_err(on(op, socket))?;
-        let api = api.negotiate_version().await.map_err(on(op, socket))?;
+        let api = api.with_request_modifier(login::correct_header).negotiate_version().await.map_err(on(op, socket))?;
         let version = api.client_version();
         if (version.major_version, version.minor_version) < MIN_API {
-            return Err(failed(Fault::TooOld, format!("it speaks API {version}")));
+            return Err(endpoint.error(Fault::TooOld, format!("it speaks API {version}")));
         }
-        Ok(Self { api, socket: socket.to_owned(), pid })
+
+        Ok(Self { api, socket: socket.clone(), pid, config_dir: None })
+    }
+
+    /// The MTU of the default bridge, as an option for a new network. New networks do not inherit it, and behind a VPN larger packets
+    /// are lost. An engine without that bridge has its own default.
+    async fn mtu_option(&self) -> Option<HashMap<String, String>> {
+        let bridge = self.api.inspect_network("bridge", None).await.ok()?;
+        Some(HashMap::from([bridge.options?.remove_entry(MTU)?]))
     }
 }
 
@@ -105,6 +110,9 @@ impl Runtime for DockerEngine {
         let is_podman = version.components.iter().flatten().any(|part| part.name.starts_with("Podman"));
         let status = info.driver_status.unwrap_or_default().into_iter().filter_map(|pair| <[String; 2]>::try_from(pair).ok());
         let filesystem = status.into_iter().find_map(|[name, value]| (name == "Backing Filesystem").then_some(value));
+        let store = info.docker_root_dir.unwrap_or_default();
+        // containerd's image store and the storage drivers btrfs and zfs do not report a file system
+        let filesystem = filesystem.or_else(|| local_filesystem(&store)).or(info.driver).unwrap_or_default();
         Ok(Engine {
             name: format!("{} {}", if is_podman { "Podman" } else { "Docker" }, version.version.unwrap_or_default()),
             api: self.api.client_version().to_string(),
@@ -112,9 +120,8 @@ impl Runtime for DockerEngine {
             arch: version.arch.unwrap_or_default(),
             host: Host {
                 kernel: info.kernel_version.unwrap_or_default(),
-                store: info.docker_root_dir.unwrap_or_default(),
-                // the storage drivers btrfs and zfs do not report a file system
-                filesystem: filesystem.or(info.driver).unwrap_or_default(),
+                store,
+                filesystem,
                 cgroup_driver: info.cgroup_driver.map(|d| d.to_string()).unwrap_or_default(),
                 rootless: info.security_options.unwrap_or_default().iter().any(|o| o.contains("rootless")),
                 pid: self.pid,
@@ -227,6 +234,7 @@ impl Runtime for DockerEngine {
                 ..Default::default()
             }),
             labels: Some(spec.labels.clone().into_iter().collect()),
+            options: self.mtu_option().await,
             ..Default::default()
         };
         self.api.create_network(request).await?;
@@ -306,35 +314,7 @@ impl Runtime for DockerEngine {
     }
 
     async fn pull(&self, name: &str, progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
-        // without a tag, the engine would pull all tags
-        let whole = name.rsplit('/').next().is_some_and(|last| last.contains([':', '@']));
-        let from = if whole { name.to_owned() } else { format!("{name}:latest") };
-        let options = query::CreateImageOptions { from_image: Some(from), ..Default::default() };
-        let mut said = self.api.create_image(Some(options), None, None);
-        let mut layers = BTreeMap::new();
-        let (mut latest, mut moved) = (BTreeMap::new(), Instant::now());
-        loop {
-            let statuses: Vec<&str> = latest.values().filter_map(|(status, _): &(Option<String>, Option<i64>)| status.as_deref()).collect();
-            // if a registry stops in the middle of a layer, Docker waits, and some versions report the same number of bytes again and again
-            let next = tokio::select! {
-                next = said.try_next() => next?,
-                () = sleep_until(moved + extended(IDLE_PULL)), if waits_for_registry(&statuses) => {
-                    return Err(failed(Fault::Late, format!("no data for {}", human(extended(IDLE_PULL)))));
-                }
-            };
-            let Some(info) = next else { return Ok(()) };
-            let state = (info.status.clone(), info.progress_detail.as_ref().and_then(|at| at.current));
-            if latest.insert(info.id.clone(), state.clone()) != Some(state) {
-                moved = Instant::now();
-            }
-            let (Some(doing), Some(id), Some(at)) = (info.status, info.id, info.progress_detail) else { continue };
-            let bytes = |n: Option<i64>| n.and_then(|n| u64::try_from(n).ok());
-            let (Some(done), Some(total)) = (bytes(at.current), bytes(at.total)) else { continue };
-            layers.insert((doing.clone(), id), (done, total));
-            let same = layers.iter().filter(|((other, _), _)| *other == doing).map(|(_, bytes)| *bytes);
-            let (done, total) = same.fold((0, 0), |(done, total), layer| (done + layer.0, total + layer.1));
-            progress(Pulling { doing, done, total });
-        }
+        self.pull_with_login(name, progress).await
     }
 
     async fn remove_image(&self, name: &str) -> Result<()> {
@@ -343,10 +323,13 @@ impl Runtime for DockerEngine {
     }
 }
 
-/// Does a pull need data from the registry, by the last status of each layer? Unpacking can be silent for minutes.
-fn waits_for_registry(statuses: &[&str]) -> bool {
-    let has_no_layers_yet = statuses.iter().all(|status| status.starts_with("Pulling from"));
-    has_no_layers_yet || statuses.iter().any(|status| ["Pulling fs layer", "Downloading"].contains(status))
+/// The file system of a folder on this machine, if it is one on which nodes need more.
+fn local_filesystem(folder: &str) -> Option<String> {
+    match statfs(folder).ok()?.filesystem_type() {
+        statfs::BTRFS_SUPER_MAGIC => Some("btrfs".to_owned()),
+        statfs::XFS_SUPER_MAGIC => Some("xfs".to_owned()),
+        _ => None,
+    }
 }
 
 fn filters(labels: &[String]) -> Option<HashMap<String, Vec<String>>> {
@@ -545,6 +528,8 @@ fn chain(error: &dyn std::error::Error) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
 
     #[test]

@@ -15,6 +15,7 @@ pub mod proc;
 pub mod process;
 pub mod random;
 pub mod redact;
+pub mod resolve;
 pub mod secret;
 pub mod shell;
 pub mod signal;

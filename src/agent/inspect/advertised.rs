@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +13,6 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde_json::Value;
 use tokio::io::AsyncWriteExt;
-use tokio::net::lookup_host;
 use tokio_rustls::TlsConnector;
 
 use super::connect::{connect, in_time};
@@ -21,6 +20,7 @@ use super::{InspectError, files, retry};
 use crate::agent::etcd::EtcdAccess;
 use crate::agent::{kube, tls};
 use crate::event::inspection::{AdvertisedUrl, Content, File, MANIFESTS, Neighbour, SHARED_KEYS, Service};
+use crate::sys::resolve::resolve;
 
 /// kubeadm finds etcd and the API servers by these annotations of their pods, in later joins, upgrades and resets.
 const ETCD_ANNOTATION: &str = "kubeadm.kubernetes.io/etcd.advertise-client-urls";
@@ -55,7 +55,7 @@ fn api_endpoint(pod: &Value) -> Option<String> {
     let command = pod["spec"]["containers"][0]["command"].as_array()?;
     let flag = |prefix: &str| command.iter().rev().find_map(|word| word.as_str()?.strip_prefix(prefix));
     let address: IpAddr = flag("--advertise-address=")?.parse().ok()?;
-    Some(std::net::SocketAddr::new(address, flag("--secure-port=")?.parse().ok()?).to_string())
+    Some(SocketAddr::new(address, flag("--secure-port=")?.parse().ok()?).to_string())
 }
 
 /// Connects from this node to another one's URLs, as its etcd and its clients would, and reads this node's shared keys.
@@ -95,13 +95,14 @@ async fn shake_hands(url: &str, tls: Arc<ClientConfig>) -> Result<IpAddr, Inspec
     let uri: Uri = url.parse().map_err(std::io::Error::other)?;
     let (host, port) = uri.host().zip(uri.port_u16()).ok_or_else(|| InspectError::Missing("its host or port".into()))?;
     let host = host.trim_matches(['[', ']']);
-    let address = lookup_host((host, port)).await?.next().ok_or_else(|| InspectError::Missing(format!("an address of {host}")))?;
+    let addresses = resolve(host).await.map_err(std::io::Error::other)?;
+    let address = *addresses.first().ok_or_else(|| InspectError::Missing(format!("an address of {host}")))?;
 
-    let stream = connect(address, None).await?;
+    let stream = connect(SocketAddr::new(address, port), None).await?;
     if uri.scheme_str() == Some("https") {
         let name = ServerName::try_from(host.to_owned()).map_err(std::io::Error::other)?;
         // the handshake was the test; a server that closes first is not at fault
         let _ = TlsConnector::from(tls).connect(name, stream).await?.shutdown().await;
     }
-    Ok(address.ip())
+    Ok(address)
 }

@@ -2,10 +2,13 @@
 
 use std::error::Error;
 use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use thiserror::Error;
 
+use crate::sys::resolve::resolve;
 use crate::sys::wait::timeout;
 
 /// Timeout for connecting and for the beginning of an answer.
@@ -64,7 +67,8 @@ pub(crate) async fn download(url: &str, mut piece: impl FnMut(&[u8]) -> io::Resu
     };
     // reqwest does not choose the only TLS provider by itself, as rustls does; a second call would only fail
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let client = reqwest::Client::builder().user_agent(concat!("joinder/", env!("CARGO_PKG_VERSION"))).build().map_err(failed)?;
+    let builder = reqwest::Client::builder().user_agent(concat!("joinder/", env!("CARGO_PKG_VERSION")));
+    let client = builder.dns_resolver(Resolver).build().map_err(failed)?;
     let mut answer = timeout(LIMIT, client.get(url).send()).await.map_err(|_| lost("no answer in time".into()))?.map_err(failed)?;
     match answer.status().as_u16() {
         200 => {}
@@ -81,6 +85,19 @@ pub(crate) async fn download(url: &str, mut piece: impl FnMut(&[u8]) -> io::Resu
         let Some(data) = next.map_err(|e| ended(&cause(&e)))? else { return Ok(()) };
         piece(&data).map_err(|e| unusable(format!("the received data cannot be written: {e}")))?;
         came += data.len();
+    }
+}
+
+/// Finds servers and proxies without glibc.
+struct Resolver;
+
+impl Resolve for Resolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        Box::pin(async move {
+            // the client replaces port 0 with that of the URL
+            let addresses = resolve(name.as_str()).await?.into_iter().map(|address| SocketAddr::new(address, 0));
+            Ok(Box::new(addresses) as Addrs)
+        })
     }
 }
 
@@ -137,6 +154,7 @@ mod tests {
         ])
         .await;
         assert_eq!(get(&format!("{base}/ci/latest.txt")).await.expect("there"), "v1.36.0\n");
+        assert_eq!(get(&format!("{}/moved", base.replace("127.0.0.1", "localhost"))).await.expect("there"), "v1.36.0\n");
         assert!(matches!(get(&format!("{base}/none")).await, Err(HttpError::Refused { status: 404, .. })));
         assert!(matches!(get(&format!("{base}/busy")).await, Err(HttpError::Busy { status: 503, .. })));
         assert!(matches!(get(&format!("{base}/round")).await, Err(HttpError::Unusable { .. })));

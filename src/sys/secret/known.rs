@@ -30,7 +30,7 @@ pub fn remember_variable(name: &str, value: &str) {
 }
 
 /// Masks a value from now on, unless it is ordinary.
-pub(super) fn remember(value: &str) {
+pub fn remember(value: &str) {
     let spellings = spellings(value);
     lock(&KNOWN).extend(spellings);
 }

@@ -9,8 +9,8 @@ mod shape;
 mod text;
 
 pub use data::{mask_json, masked, remember_from};
-pub use known::remember_variable;
 pub(super) use known::replace_known;
+pub use known::{remember, remember_variable};
 pub use rules::MASK;
 pub(super) use shape::{in_base64, mask_keys_in_line, mask_words};
 pub use text::mask;

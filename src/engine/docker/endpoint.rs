@@ -1,0 +1,261 @@
+//! Chooses the engine as the `docker` program does, so that both show the same containers.
+
+use std::fmt;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use sha2::{Digest, Sha256};
+use thiserror::Error;
+
+use crate::engine::api::{Fault, RuntimeError};
+use crate::sys::env;
+
+/// Docker's socket, and that of a Podman that runs as root.
+const DEFAULT_SOCKETS: [&str; 2] = ["/var/run/docker.sock", "/run/podman/podman.sock"];
+/// The context that is stored nowhere.
+const DEFAULT_CONTEXT: &str = "default";
+
+/// The address of an engine, and why it was chosen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Endpoint {
+    /// Such as `unix:///var/run/docker.sock`.
+    pub address: String,
+    /// What has named it.
+    pub origin: Origin,
+}
+
+/// What has named an engine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// The variable `DOCKER_HOST`.
+    Variable,
+    /// A context other than the default one.
+    Context(Context),
+    /// Nothing.
+    Default,
+}
+
+/// A selected context of the `docker` program.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Context {
+    name: String,
+    /// Whether `DOCKER_CONTEXT` has selected it, and not `docker context use`.
+    is_from_variable: bool,
+}
+
+/// A context is selected, but has no address.
+#[derive(Debug, Error)]
+enum ContextError {
+    #[error("it does not exist")]
+    Missing,
+    #[error("cannot read {}: {source}", path.display())]
+    Unreadable { path: PathBuf, source: std::io::Error },
+}
+
+/// What the choice depends on.
+#[derive(Debug, Default)]
+struct Settings {
+    host: Option<String>,
+    context: Option<String>,
+    config_dir: Option<PathBuf>,
+}
+
+impl Endpoint {
+    /// The first of `DOCKER_HOST`, `DOCKER_CONTEXT`, the current context, and the default sockets.
+    ///
+    /// # Errors
+    /// If the selected context cannot be read.
+    pub fn choose() -> Result<Self, RuntimeError> {
+        Settings { host: env::var("DOCKER_HOST"), context: env::var("DOCKER_CONTEXT"), config_dir: config_dir() }.choose()
+    }
+
+    /// The path of its socket.
+    ///
+    /// # Errors
+    /// If it is reached in another way.
+    pub(super) fn socket(&self) -> Result<&str, RuntimeError> {
+        self.address.strip_prefix("unix://").ok_or_else(|| {
+            let remedy = match &self.origin {
+                Origin::Context(context) => context.how_to_leave(),
+                Origin::Variable | Origin::Default => "unset DOCKER_HOST",
+            };
+            let message = format!(
+                "only unix:// sockets are supported, because nodes must share joinder's clock\n\
+                 hint: run joinder on the engine's machine, or use this machine's engine: {remedy}"
+            );
+            self.error(Fault::Other, message)
+        })
+    }
+
+    /// An error while connecting. A context is named, because it may have been selected long ago.
+    pub(super) fn error(&self, fault: Fault, message: String) -> RuntimeError {
+        let target = if matches!(self.origin, Origin::Context(_)) { self.to_string() } else { self.address_without_user() };
+        RuntimeError { op: "reach the container engine at", target, said: message, fault }
+    }
+
+    /// An error because nothing listens on its socket.
+    pub(super) fn unreachable(&self, error: &std::io::Error) -> RuntimeError {
+        match &self.origin {
+            _ if error.kind() == ErrorKind::PermissionDenied => self.error(Fault::Denied, error.to_string()),
+            Origin::Context(context) => {
+                self.error(Fault::Other, format!("{error}\nhint: start that engine, or use the default one: {}", context.how_to_leave()))
+            }
+            Origin::Variable | Origin::Default => self.error(Fault::Unreachable, error.to_string()),
+        }
+    }
+
+    fn address_without_user(&self) -> String {
+        match self.address.split_once("://") {
+            Some((scheme, rest)) if scheme != "unix" => format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest)),
+            _ => self.address.clone(),
+        }
+    }
+}
+
+impl fmt::Display for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let address = self.address_without_user();
+        match &self.origin {
+            Origin::Variable => write!(f, "{address} (from DOCKER_HOST)"),
+            Origin::Context(context) => write!(f, "{address} (from {context})"),
+            Origin::Default => write!(f, "{address} (the default)"),
+        }
+    }
+}
+
+impl Context {
+    /// The command that selects the default context.
+    fn how_to_leave(&self) -> &'static str {
+        if self.is_from_variable { "export DOCKER_CONTEXT=default" } else { "docker context use default" }
+    }
+
+    /// `None` if it names no address.
+    fn read_address(&self, config_dir: Option<&Path>) -> Result<Option<String>, ContextError> {
+        let config_dir = config_dir.ok_or(ContextError::Missing)?;
+        let path = config_dir.join(format!("contexts/meta/{:x}/meta.json", Sha256::digest(&self.name)));
+
+        match read_json(&path) {
+            Ok(meta) => Ok(text(&meta["Endpoints"]["docker"]["Host"])),
+            Err(source) if source.kind() == ErrorKind::NotFound => Err(ContextError::Missing),
+            Err(source) => Err(ContextError::Unreadable { path, source }),
+        }
+    }
+
+    fn error(&self, error: &ContextError) -> RuntimeError {
+        let message = format!("{error}\nhint: choose one of `docker context ls`, or use the default engine: {}", self.how_to_leave());
+        RuntimeError { op: "use", target: self.to_string(), said: message, fault: Fault::Other }
+    }
+}
+
+impl fmt::Display for Context {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_from_variable {
+            write!(f, "the Docker context {:?} in DOCKER_CONTEXT", self.name)
+        } else {
+            write!(f, "the current Docker context {:?}", self.name)
+        }
+    }
+}
+
+impl Settings {
+    fn choose(self) -> Result<Endpoint, RuntimeError> {
+        if let Some(address) = self.host {
+            return Ok(Endpoint { address, origin: Origin::Variable });
+        }
+
+        let Some(context) = self.selected_context() else {
+            return Ok(Endpoint { address: default_address(), origin: Origin::Default });
+        };
+        let address = context.read_address(self.config_dir.as_deref()).map_err(|error| context.error(&error))?;
+        Ok(Endpoint { address: address.unwrap_or_else(default_address), origin: Origin::Context(context) })
+    }
+
+    fn selected_context(&self) -> Option<Context> {
+        let name = self.context.clone().or_else(|| self.current_context())?;
+        (name != DEFAULT_CONTEXT).then_some(Context { name, is_from_variable: self.context.is_some() })
+    }
+
+    /// `docker` too goes on without a configuration that it cannot read.
+    fn current_context(&self) -> Option<String> {
+        let config = read_json(&self.config_dir.as_ref()?.join("config.json")).ok()?;
+        text(&config["currentContext"])
+    }
+}
+
+/// The folder with the settings of the `docker` program.
+pub(super) fn config_dir() -> Option<PathBuf> {
+    env::var("DOCKER_CONFIG").map(PathBuf::from).or_else(|| Some(Path::new(&env::var("HOME")?).join(".docker")))
+}
+
+fn default_address() -> String {
+    let socket = DEFAULT_SOCKETS.into_iter().find(|socket| Path::new(socket).exists());
+    format!("unix://{}", socket.unwrap_or(DEFAULT_SOCKETS[0]))
+}
+
+fn read_json(path: &Path) -> std::io::Result<Value> {
+    Ok(serde_json::from_slice(&std::fs::read(path)?)?)
+}
+
+fn text(value: &Value) -> Option<String> {
+    value.as_str().filter(|text| !text.is_empty()).map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    /// Where and what `docker context create desktop-linux` writes.
+    const DESKTOP_DIR: &str = "contexts/meta/fe9c6bd7a66301f49ca9b6a70b217107cd1284598bfc254700c989b916da791e";
+    const DESKTOP: &str =
+        r#"{"Name":"desktop-linux","Metadata":{},"Endpoints":{"docker":{"Host":"unix:///d.sock","SkipTLSVerify":false}}}"#;
+    const DESKTOP_IS_CURRENT: &str = r#"{"auths":{},"currentContext":"desktop-linux"}"#;
+
+    fn choose(host: Option<&str>, context: Option<&str>, config: &str, meta: &str) -> Result<Endpoint, RuntimeError> {
+        let dir = tempfile::tempdir().expect("a folder");
+        fs::create_dir_all(dir.path().join(DESKTOP_DIR)).expect("made");
+        fs::write(dir.path().join(DESKTOP_DIR).join("meta.json"), meta).expect("written");
+        fs::write(dir.path().join("config.json"), config).expect("written");
+
+        Settings { host: host.map(str::to_owned), context: context.map(str::to_owned), config_dir: Some(dir.path().into()) }.choose()
+    }
+
+    #[test]
+    fn the_host_wins_over_the_variable_and_that_over_the_current_context() {
+        let default = format!("{} (the default)", default_address());
+
+        for (host, context, config, expected) in [
+            (Some("unix:///h.sock"), Some("none"), DESKTOP_IS_CURRENT, "unix:///h.sock (from DOCKER_HOST)"),
+            (None, Some("desktop-linux"), "{}", r#"unix:///d.sock (from the Docker context "desktop-linux" in DOCKER_CONTEXT)"#),
+            (None, None, DESKTOP_IS_CURRENT, r#"unix:///d.sock (from the current Docker context "desktop-linux")"#),
+            (None, Some("default"), DESKTOP_IS_CURRENT, &default),
+            (None, None, r#"{"currentContext":""}"#, &default),
+            (None, None, "no JSON", &default),
+        ] {
+            assert_eq!(choose(host, context, config, DESKTOP).expect("chosen").to_string(), expected);
+        }
+        assert_eq!(Settings::default().choose().expect("chosen").to_string(), default);
+    }
+
+    #[test]
+    fn a_context_that_cannot_be_read_is_not_replaced_by_another_engine() {
+        let missing = choose(None, Some("colima"), "{}", DESKTOP).expect_err("missing").to_string();
+        assert!(missing.starts_with("cannot use the Docker context \"colima\" in DOCKER_CONTEXT: it does not exist\n"), "{missing}");
+        assert!(missing.ends_with("export DOCKER_CONTEXT=default"), "{missing}");
+
+        let damaged = choose(None, None, DESKTOP_IS_CURRENT, "{").expect_err("damaged").to_string();
+        assert!(damaged.contains("/meta.json: ") && damaged.ends_with("docker context use default"), "{damaged}");
+    }
+
+    #[test]
+    fn a_remote_engine_is_refused_without_showing_its_user() {
+        let meta = DESKTOP.replace("unix:///d.sock", "ssh://me:secret@builder.test");
+        let endpoint = choose(None, None, DESKTOP_IS_CURRENT, &meta).expect("chosen");
+
+        let error = endpoint.socket().expect_err("remote").to_string();
+        assert!(error.contains("at ssh://builder.test (from the current Docker context \"desktop-linux\"): only unix://"), "{error}");
+        assert!(error.ends_with("docker context use default"), "{error}");
+    }
+}

@@ -1,0 +1,137 @@
+//! The credentials that `docker login` has stored for a registry, in `config.json` or with a credential helper.
+
+use std::fs::File;
+use std::io::{BufReader, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use bollard::auth::DockerCredentials;
+use docker_credential::{CredentialRetrievalError, DockerCredential};
+use http::{HeaderValue, Request};
+use thiserror::Error;
+use tokio::sync::oneshot;
+
+use crate::sys::secret;
+use crate::sys::wait::timeout;
+
+/// The name under which `docker login` stores the credentials for Docker Hub.
+const DOCKER_HUB: &str = "https://index.docker.io/v1/";
+/// A helper may wait for a passphrase that nobody types.
+const HELPER_TIMEOUT: Duration = Duration::from_secs(20);
+/// What helpers print if they work, but have nothing for a registry.
+const HELPER_HAS_NOTHING: &str = "credentials not found";
+
+/// Why stored credentials cannot be used. It never holds what a file or a helper contains.
+#[derive(Debug, Error)]
+pub(super) enum LoginError {
+    #[error("{} cannot be read", .0.display())]
+    Config(PathBuf),
+    #[error("the credential helper in {} cannot be started", .0.display())]
+    HelperMissing(PathBuf),
+    #[error("the credential helper in {} has failed", .0.display())]
+    HelperFailed(PathBuf),
+    #[error("the credential helper in {} does not answer", .0.display())]
+    HelperTimeout(PathBuf),
+}
+
+/// A registry, by the name under which its credentials are stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Registry(String);
+
+impl Registry {
+    /// The first part of an image's name is a registry only if it could not be a user of Docker Hub.
+    pub(super) fn of_image(image: &str) -> Self {
+        let name = match image.split_once('/') {
+            Some(("docker.io" | "index.docker.io", _)) => DOCKER_HUB,
+            Some((host, _)) if host == "localhost" || host.contains(['.', ':']) || host.contains(char::is_uppercase) => host,
+            _ => DOCKER_HUB,
+        };
+        Self(name.to_owned())
+    }
+
+    pub(super) fn login_command(&self) -> String {
+        if self.0 == DOCKER_HUB { "docker login".to_owned() } else { format!("docker login {}", self.0) }
+    }
+
+    /// `None` if the user is not logged in.
+    pub(super) async fn credentials(&self, config_dir: &Path) -> Result<Option<DockerCredentials>, LoginError> {
+        let config = config_dir.join("config.json");
+        let (sender, receiver) = oneshot::channel();
+
+        // not one of tokio's threads: joinder could not exit while a helper hangs
+        let (registry, path) = (self.clone(), config.clone());
+        std::thread::spawn(move || drop(sender.send(registry.read_credentials(path))));
+
+        match timeout(HELPER_TIMEOUT, receiver).await {
+            Ok(Ok(credentials)) => credentials,
+            _ => Err(LoginError::HelperTimeout(config)),
+        }
+    }
+
+    fn read_credentials(&self, config: PathBuf) -> Result<Option<DockerCredentials>, LoginError> {
+        let file = match File::open(&config) {
+            Ok(file) => file,
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+            Err(_) => return Err(LoginError::Config(config)),
+        };
+
+        match docker_credential::get_credential_from_reader(BufReader::new(file), &self.0) {
+            Ok(credential) => Ok(Some(self.to_request(credential))),
+            Err(CredentialRetrievalError::NoCredentialConfigured) => Ok(None),
+            Err(CredentialRetrievalError::HelperFailure { stdout, .. }) if stdout.contains(HELPER_HAS_NOTHING) => Ok(None),
+            Err(CredentialRetrievalError::HelperCommunicationError) => Err(LoginError::HelperMissing(config)),
+            Err(CredentialRetrievalError::HelperFailure { .. } | CredentialRetrievalError::MalformedHelperResponse) => {
+                Err(LoginError::HelperFailed(config))
+            }
+            Err(_) => Err(LoginError::Config(config)),
+        }
+    }
+
+    fn to_request(&self, credential: DockerCredential) -> DockerCredentials {
+        let anonymous = DockerCredentials { serveraddress: Some(self.0.clone()), ..DockerCredentials::default() };
+
+        match credential {
+            DockerCredential::IdentityToken(token) => {
+                secret::remember(&token);
+                DockerCredentials { identitytoken: Some(token), ..anonymous }
+            }
+            DockerCredential::UsernamePassword(user, password) => {
+                secret::remember(&password);
+                secret::remember(&format!("{user}:{password}"));
+                DockerCredentials { username: Some(user), password: Some(password), ..anonymous }
+            }
+        }
+    }
+}
+
+/// bollard writes credentials in standard base64, but the engine reads the alphabet for URLs and ignores a header that it cannot read.
+/// They differ for passwords with `~`, `?` or `>`.
+pub(super) fn correct_header<B>(mut request: Request<B>) -> Request<B> {
+    if let Some(header) = request.headers_mut().get_mut("x-registry-auth")
+        && let Ok(text) = header.to_str()
+        && let Ok(corrected) = HeaderValue::from_str(&text.replace('+', "-").replace('/', "_"))
+    {
+        *header = corrected;
+    }
+    request
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_registry_is_read_from_the_name_of_an_image() {
+        for (image, registry) in [
+            ("debian:12", DOCKER_HUB),
+            ("kindest/node:v1.36.4@sha256:0", DOCKER_HUB),
+            ("docker.io/kindest/node", DOCKER_HUB),
+            ("mirror.test/kindest/node", "mirror.test"),
+            ("mirror:5000/node", "mirror:5000"),
+            ("localhost/node", "localhost"),
+            ("[::1]:5000/node", "[::1]:5000"),
+        ] {
+            assert_eq!(Registry::of_image(image).0, registry, "{image}");
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! Finds the addresses of a host name, from `/etc/hosts` and the name servers in `/etc/resolv.conf`.
+//!
+//! glibc's resolver loads the modules that `/etc/nsswitch.conf` names, and some of them crash a statically linked program.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use hickory_resolver::config::{LookupIpStrategy, NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts};
+use hickory_resolver::net::NetError;
+use hickory_resolver::net::runtime::TokioRuntimeProvider;
+use hickory_resolver::proto::op::Query;
+use hickory_resolver::proto::rr::{Name, RecordType};
+use hickory_resolver::{Hosts, TokioResolver, system_conf};
+use thiserror::Error;
+
+/// A name has no address. The resolver's own error is no source, because it prints whole queries.
+#[derive(Debug, Error)]
+#[error("failed to lookup address information for {host}: {reason}")]
+pub struct ResolveError {
+    host: String,
+    reason: String,
+}
+
+/// The addresses of a host, IPv4 first.
+pub async fn resolve(host: &str) -> Result<Vec<IpAddr>, ResolveError> {
+    Sources::of_system().resolve(host).await
+}
+
+/// Where names are looked up.
+struct Sources {
+    hosts: Hosts,
+    servers: ResolverConfig,
+    options: ResolverOpts,
+}
+
+impl Sources {
+    fn of_system() -> Self {
+        // without a name server in resolv.conf, glibc asks this machine too
+        let (servers, options) = system_conf::read_system_conf().unwrap_or_else(|_| {
+            let local = NameServerConfig::udp_and_tcp(Ipv4Addr::LOCALHOST.into());
+            (ResolverConfig::from_parts(None, Vec::new(), vec![local]), ResolverOpts::default())
+        });
+
+        Self { hosts: Hosts::from_system().unwrap_or_default(), servers, options }
+    }
+
+    async fn resolve(self, host: &str) -> Result<Vec<IpAddr>, ResolveError> {
+        if let Ok(address) = host.parse() {
+            return Ok(vec![address]);
+        }
+
+        // hickory alone would first ask the servers for each search domain, and for the kind of address that the file lacks
+        let listed = self.find_in_hosts(host);
+        if !listed.is_empty() {
+            return Ok(listed);
+        }
+
+        self.ask_servers(host).await.map_err(|error| {
+            let reason = if error.is_no_records_found() { "no such host".to_owned() } else { error.to_string() };
+            ResolveError { host: host.to_owned(), reason }
+        })
+    }
+
+    fn find_in_hosts(&self, host: &str) -> Vec<IpAddr> {
+        let Ok(name) = Name::from_str_relaxed(host) else { return Vec::new() };
+
+        let mut addresses = Vec::new();
+        for kind in [RecordType::A, RecordType::AAAA] {
+            if let Some(lookup) = self.hosts.lookup_static_host(&Query::query(name.clone(), kind)) {
+                addresses.extend(lookup.answers().iter().filter_map(|record| record.data.ip_addr()));
+            }
+        }
+        addresses
+    }
+
+    async fn ask_servers(mut self, host: &str) -> Result<Vec<IpAddr>, NetError> {
+        self.options.use_hosts_file = ResolveHosts::Never;
+        self.options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
+        let builder = TokioResolver::builder_with_config(self.servers, TokioRuntimeProvider::default());
+        let resolver = builder.with_options(self.options).build()?;
+
+        // names of containers may have underscores
+        let name = Name::from_str_relaxed(host)?;
+        let mut addresses: Vec<IpAddr> = resolver.lookup_ip(name).await?.iter().collect();
+        addresses.sort_by_key(IpAddr::is_ipv6);
+        Ok(addresses)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::UdpSocket;
+    use tokio::task::JoinSet;
+
+    use super::*;
+
+    const HOSTS: &str = "192.0.2.1 listed.corp.test listed # a comment\n2001:db8::1 both\n192.0.2.2 both\n";
+    const HEADER_LENGTH: usize = 12;
+
+    /// Answers that each name in `corp.test` has the address 192.0.2.53, and that there are no others.
+    fn answer(query: &[u8]) -> Vec<u8> {
+        let name_end = HEADER_LENGTH + query[HEADER_LENGTH..].iter().position(|byte| *byte == 0).expect("a name");
+        let exists = query[..name_end].ends_with(b"\x04corp\x04test");
+        let has_address = exists && query[name_end + 2] == 1;
+
+        let mut reply = query[..name_end + 5].to_vec();
+        reply[2..HEADER_LENGTH].copy_from_slice(&[0x81, if exists { 0x80 } else { 0x83 }, 0, 1, 0, has_address.into(), 0, 0, 0, 0]);
+        if has_address {
+            reply.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 192, 0, 2, 53]);
+        }
+        reply
+    }
+
+    async fn resolved(host: &str) -> String {
+        let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
+        let mut server = NameServerConfig::udp(Ipv4Addr::LOCALHOST.into());
+        server.connections[0].port = socket.local_addr().expect("an address").port();
+        let mut serving = JoinSet::new();
+        serving.spawn(async move {
+            let mut query = [0; 512];
+            while let Ok((length, client)) = socket.recv_from(&mut query).await {
+                socket.send_to(&answer(&query[..length]), client).await.expect("sent");
+            }
+        });
+
+        let mut hosts = Hosts::default();
+        hosts.read_hosts_conf(HOSTS.as_bytes()).expect("valid");
+        let servers = ResolverConfig::from_parts(None, vec!["corp.test".parse().expect("a name")], vec![server]);
+
+        match (Sources { hosts, servers, options: ResolverOpts::default() }).resolve(host).await {
+            Ok(addresses) => format!("{addresses:?}"),
+            Err(error) => error.to_string(),
+        }
+    }
+
+    #[tokio::test]
+    async fn the_hosts_file_comes_before_name_servers_and_search_domains() {
+        for (host, expected) in [
+            ("192.0.2.9", "[192.0.2.9]"),
+            ("listed", "[192.0.2.1]"),
+            ("Listed.corp.test", "[192.0.2.1]"),
+            ("both", "[192.0.2.2, 2001:db8::1]"),
+            ("localhost", "[127.0.0.1, ::1]"),
+            ("mirror.corp.test", "[192.0.2.53]"),
+            ("proxy", "[192.0.2.53]"),
+            ("my_proxy", "[192.0.2.53]"),
+            ("none.test.", "failed to lookup address information for none.test.: no such host"),
+        ] {
+            assert_eq!(resolved(host).await, expected, "{host}");
+        }
+    }
+}
