@@ -25,8 +25,8 @@ const NEVER_ENDS: u16 = 0;
 
 /// What an engine says that has nothing and is asked nothing hard.
 const EMPTY: &[Answer] = &[
-    ("GET", "/version", 200, r#"{"Version":"20.10.24","ApiVersion":"1.41","MinAPIVersion":"1.12","Arch":"amd64"}"#),
-    ("GET", "/info", 200, r#"{"CgroupVersion":"1","CgroupDriver":"cgroupfs","KernelVersion":"0.0","DockerRootDir":"/nowhere"}"#),
+    ("GET", "/version", 200, r#"{"Version":"20.10.24","ApiVersion":"1.41","MinAPIVersion":"1.12"}"#),
+    ("GET", "/info", 200, r#"{"CgroupVersion":"1","CgroupDriver":"cgroupfs","DockerRootDir":"/nowhere"}"#),
     ("GET", "/containers/json", 200, "[]"),
     ("GET", "/networks", 200, "[]"),
     ("GET", "/volumes", 200, r#"{"Volumes":[],"Warnings":[]}"#),

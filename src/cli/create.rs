@@ -167,6 +167,7 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
     let seed = random::seed()?;
     let events = Bus::new();
     if args.external_etcd {
+        super::doctor::preflight(runtime.as_ref(), &plan.topology).await?;
         let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &diag::say)?;
         plan.topology.extras.external_etcd =
             Some(images::external_etcd(&plan, &args.nodes, args.etcd_version.as_deref(), &provider).await?);

@@ -10,7 +10,7 @@ use clap::Args;
 use super::args::NameArgs;
 use super::case::REMOVAL;
 use super::value::path;
-use super::{ATTACH, Ended, Exit, Failure, InvokedAs, Signals, diag, kubeconfig};
+use super::{ATTACH, Ended, Exit, Failure, InvokedAs, Signals, diag, doctor, kubeconfig};
 use crate::cluster::node::Overrides;
 use crate::cluster::{self, Creation, Saved};
 use crate::engine::label::{self, Lifetime};
@@ -75,6 +75,7 @@ pub(super) async fn fork(args: ForkArgs, called: InvokedAs) -> Ended {
     let (began, signals) = (Stamp::now(), Signals::listen());
     let runtime = signals.runtime().await?;
     let (topology, images) = saved.plan(runtime.as_ref()).await?;
+    doctor::preflight(runtime.as_ref(), &topology).await?;
     diag::say(&format!("starting a fork of cluster {}, Kubernetes {}, saved at {:.0}", saved.name, saved.kubernetes, saved.time));
     let run = format!("fork-{}", random::word(8)?);
     let creation = Creation {

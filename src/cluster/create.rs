@@ -18,7 +18,7 @@ use super::running::{Cluster, CreateError, Secrets, etcd_tag};
 use super::skew;
 use super::topology::{Images, NodePlace, Topology};
 use crate::agent::pki::Authority;
-use crate::cluster::node::{Node, NodeError, NodePlan, Overrides, Role, path};
+use crate::cluster::node::{self, Node, NodeError, NodePlan, Overrides, Role, path};
 use crate::engine::api::Subnet;
 use crate::engine::label::{self, Labels, Lifetime};
 use crate::engine::{ContainerSpec, Fault, Runtime};
@@ -60,6 +60,20 @@ impl Creation<'_> {
         }
         labels
     }
+
+    /// Aborts the command if the running program cannot be the agent of the nodes.
+    async fn check_linking(&self) -> Result<(), NodeError> {
+        if node::IS_STATIC || self.overrides.joinder.is_some() {
+            return Ok(());
+        }
+
+        let result =
+            node::check_agent_starts(self.runtime.as_ref(), &self.images.node, self.overrides, self.labels(), &self.stop.soft).await;
+        if let Err(NodeError::Linking(error)) = &result {
+            self.stop.abort.request(error);
+        }
+        result
+    }
 }
 
 /// Makes the network, then nodes and load balancer in parallel.
@@ -70,6 +84,7 @@ pub async fn create(creation: &Creation<'_>) -> Result<Cluster, CreateError> {
     let Creation { topology, images, runtime, events, .. } = *creation;
     let began = Stamp::now();
     super::inventory::refuse_taken(topology, runtime.as_ref()).await?;
+    creation.check_linking().await?;
     let labels = creation.labels();
     let secrets = Secrets::random()?;
     let subnet = network::create(runtime.as_ref(), &topology.name, topology.subnet, label::with_role(labels.clone(), "network")).await?;

@@ -428,27 +428,6 @@ fn the_kubeconfig_goes_with_the_cluster(cluster: &Kept, artifacts: &Path, secret
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
-fn too_few_inotify_instances_are_told_before_nodes_are_made() {
-    let cluster = Kept("real-i");
-    let dir = tempfile::tempdir().expect("a folder");
-    let limit = dir.path().join("limit");
-    std::fs::write(&limit, "16").expect("written");
-    let script = "mount --bind \"$1\" /proc/sys/fs/inotify/max_user_instances && shift && exec \"$@\"";
-    let output = Command::new("unshare")
-        .args(["--mount", "sh", "-c", script, "-"])
-        .args([&limit, &binary()])
-        .args(["create", "cluster", "--nodes-only", "--name", cluster.0, "--artifacts", &dir.path().display().to_string()])
-        .output()
-        .expect("unshare starts");
-    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-    let events = events(dir.path());
-    let at = |wanted: &dyn Fn(&serde_json::Value) -> bool| events.iter().position(wanted);
-    let warned = at(&|e| e["text"].as_str().is_some_and(|text| text.contains("sysctl -w fs.inotify.max_user_instances=")));
-    assert!(warned.is_some() && warned < at(&|e| e["type"] == "worked"), "{}", text(&output));
-}
-
-#[test]
-#[ignore = "needs an engine and joinder's images"]
 fn the_doctor_finds_a_machine_fit_on_which_the_other_tests_pass() {
     let output = run(&["doctor", "-o", "json"]);
     let told: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");

@@ -10,6 +10,7 @@
 )]
 
 mod cluster;
+mod engines;
 mod etcd;
 mod faults;
 mod kinder;

@@ -3,8 +3,10 @@
 use serde::Serialize;
 
 use crate::cluster;
-use crate::cluster::node::CAPABILITIES;
+use crate::cluster::node::{CAPABILITIES, STATIC_INSTALL_COMMAND};
 use crate::engine::Engine;
+use crate::engine::docker::Endpoint;
+use crate::engine::image::arch;
 use crate::engine::image::find::{NodeImage, reference};
 
 const MIB: u64 = 1 << 20;
@@ -31,6 +33,9 @@ const FILES_PER_NODE: u64 = 2000;
 const OWN_FILES: (u64, u64) = (64, 8);
 /// A container's processes inherit the engine's limit; etcd and kube-apiserver need a file for each connection.
 const CONTAINER_FILES: u64 = 4096;
+
+/// The file in which fixes keep the kernel's settings for the next boot.
+const SYSCTL_FILE: &str = "/etc/sysctl.d/99-joinder.conf";
 
 /// Capabilities by the kernel's numbers (`linux/capability.h`): the engine's default set, and joinder's additions.
 const NUMBERS: &[(&str, u8)] = &[
@@ -61,12 +66,20 @@ pub(super) struct Facts {
     pub(super) nodes: u64,
     /// The engine.
     pub(super) engine: Option<Engine>,
-    /// Why it cannot be reached.
+    /// Its address, and why it was chosen.
+    pub(super) endpoint: Option<Endpoint>,
+    /// The release of the kernel that joinder runs on.
+    pub(super) own_kernel: Option<String>,
+    /// Is joinder linked dynamically?
+    pub(super) is_dynamic: bool,
+    /// Why the engine cannot be reached.
     pub(super) trouble: String,
     /// The capabilities of the engine's process, as the kernel's bit set.
     pub(super) capabilities: Option<u64>,
-    /// `fs.inotify.max_user_instances` minus those in use.
-    pub(super) inotify_instances: Option<u64>,
+    /// `fs.inotify.max_user_instances`.
+    pub(super) inotify_limit: Option<u64>,
+    /// How many of them the engine's user has, at least.
+    pub(super) inotify_in_use: u64,
     /// `fs.inotify.max_user_watches`.
     pub(super) inotify_watches: Option<u64>,
     /// `fs.file-max` minus the open files.
@@ -131,6 +144,8 @@ pub(super) struct Check {
 pub(super) fn all(facts: &Facts) -> Vec<Check> {
     let checks = [
         ("engine", engine(facts)),
+        ("engine's machine", machine(facts)),
+        ("linking", linking(facts)),
         ("cgroups", cgroups(facts)),
         ("capabilities", capabilities(facts)),
         ("/dev/kmsg", kmsg(facts)),
@@ -146,6 +161,21 @@ pub(super) fn all(facts: &Facts) -> Vec<Check> {
         ("proxy variables", proxies(facts)),
     ];
     checks.map(|(name, check)| Check { name, ..check }).into()
+}
+
+/// The failed checks that no retry and no end of another program can cure. etcd alone needs less than Kubernetes.
+pub(super) fn blocking(facts: &Facts, has_kubernetes: bool) -> Vec<Check> {
+    let mut checks = vec![("engine's machine", machine(facts))];
+    if has_kubernetes {
+        checks.extend([
+            ("cgroups", cgroups(facts)),
+            ("capabilities", capabilities(facts)),
+            ("/dev/kmsg", kmsg(facts)),
+            ("inotify instances", inotify_instances(&Facts { inotify_in_use: 0, ..facts.clone() })),
+        ]);
+    }
+
+    checks.into_iter().filter(|(_, check)| check.verdict == Verdict::Fail).map(|(name, check)| Check { name, ..check }).collect()
 }
 
 /// The result of a check, which gets its name from [`all`].
@@ -197,11 +227,43 @@ fn engine(facts: &Facts) -> Check {
         let (said, hint) = facts.trouble.split_once("\nhint: ").unwrap_or(usual);
         return check(Verdict::Fail, said).fix(hint);
     };
+
+    let address = facts.endpoint.as_ref().map(|endpoint| format!(" at {endpoint}")).unwrap_or_default();
+    let description = format!("{}{address}", engine.describe());
     if engine.host.rootless {
-        return check(Verdict::Warn, format!("{}, rootless: not tested with joinder", engine.describe()))
+        return check(Verdict::Warn, format!("{description}, rootless: not tested with joinder"))
             .fix("use an engine that runs as root: DOCKER_HOST=unix:///var/run/docker.sock");
     }
-    check(Verdict::Ok, engine.describe())
+    check(Verdict::Ok, description)
+}
+
+/// Nodes run joinder itself, and share its clock.
+fn machine(facts: &Facts) -> Check {
+    let Some(engine) = &facts.engine else { return not_known("the engine does not answer") };
+    let (kernel, own_arch) = (&engine.host.kernel, arch());
+    let Some(own_kernel) = facts.own_kernel.as_ref().filter(|_| !kernel.is_empty()) else { return not_known("its kernel is not known") };
+
+    if kernel != own_kernel {
+        let launcher = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/install.md#as-a-container");
+        return check(
+            Verdict::Fail,
+            format!("another machine or a virtual one, with another clock: its kernel is {kernel}, not {own_kernel}"),
+        )
+        .fix(format!("run joinder on that machine, or use `joinder-in-docker` in its place: {launcher}"));
+    }
+    if !engine.arch.is_empty() && engine.arch != own_arch {
+        return check(Verdict::Fail, format!("its processor is {}, but this joinder is for {own_arch}", engine.arch))
+            .fix(format!("install joinder for {}", engine.arch));
+    }
+    check(Verdict::Ok, format!("this one: Linux {kernel}, {own_arch}"))
+}
+
+fn linking(facts: &Facts) -> Check {
+    if !facts.is_dynamic {
+        return check(Verdict::Ok, "static");
+    }
+    check(Verdict::Warn, "dynamic: joinder cannot start in images with an older glibc than this machine's, or with none")
+        .fix(STATIC_INSTALL_COMMAND)
 }
 
 fn cgroups(facts: &Facts) -> Check {
@@ -230,7 +292,7 @@ fn kmsg(facts: &Facts) -> Check {
     match facts.kmsg {
         None => not_known(ELSEWHERE),
         Some(true) => check(Verdict::Ok, "there"),
-        Some(false) => check(Verdict::Fail, "missing; the kubelet exits without it").fix("mknod -m 600 /dev/kmsg c 1 11"),
+        Some(false) => check(Verdict::Fail, "missing; the kubelet exits without it").fix("sudo mknod -m 600 /dev/kmsg c 1 11"),
     }
 }
 
@@ -260,24 +322,30 @@ fn inotify_instances(facts: &Facts) -> Check {
     let is_v2 = facts.engine.as_ref().is_some_and(|engine| engine.cgroup_version == "2");
     let each = if is_v2 { INOTIFY_INSTANCES_PER_NODE_V2 } else { INOTIFY_INSTANCES_PER_NODE };
     let need = INOTIFY_INSTANCES_BASE + each * facts.nodes;
-    let fix = format!("sysctl -w fs.inotify.max_user_instances={}", (4 * need).max(8192));
-    amount(facts.inotify_instances, need, count).fix(fix)
+    let left = facts.inotify_limit.map(|limit| limit.saturating_sub(facts.inotify_in_use));
+
+    amount(left, need, count).fix(sysctl_command("fs.inotify.max_user_instances", (4 * need).max(8192)))
 }
 
 /// The same check as a warning before nodes are made.
 pub(super) fn inotify_warning(facts: &Facts) -> Option<String> {
     let Check { verdict: Verdict::Fail, saw, fix: Some(fix), .. } = inotify_instances(facts) else { return None };
-    Some(format!("too few inotify instances for this cluster ({saw}): kubelets may keep restarting. Run as root: {fix}"))
+    Some(format!("too few inotify instances for this cluster ({saw}): kubelets may keep restarting. To raise the limit: {fix}"))
 }
 
 fn inotify_watches(facts: &Facts) -> Check {
     let need = INOTIFY_WATCHES_PER_NODE * facts.nodes;
-    amount(facts.inotify_watches, need, count).fix(format!("sysctl -w fs.inotify.max_user_watches={}", need.max(524_288)))
+    amount(facts.inotify_watches, need, count).fix(sysctl_command("fs.inotify.max_user_watches", need.max(524_288)))
 }
 
 fn open_files(facts: &Facts) -> Check {
     let need = FILES_PER_NODE * facts.nodes;
-    amount(facts.files_left, need, count).fix(format!("sysctl -w fs.file-max={}", (10 * need).max(1_000_000)))
+    amount(facts.files_left, need, count).fix(sysctl_command("fs.file-max", (10 * need).max(1_000_000)))
+}
+
+/// Changes a setting of the kernel now and at each boot. `sysctl -w` prints a line in the file's format.
+fn sysctl_command(setting: &str, value: u64) -> String {
+    format!("sudo sysctl -w {setting}={value} | sudo tee -a {SYSCTL_FILE}")
 }
 
 fn own_files(facts: &Facts) -> Check {
@@ -333,16 +401,14 @@ mod tests {
         let host = Host { kernel: "6.1".into(), store: "/var/lib/docker".into(), cgroup_driver: "cgroupfs".into(), ..Host::default() };
         Facts {
             nodes: 3,
-            engine: Some(Engine {
-                name: "Docker 20.10".into(),
-                api: "1.41".into(),
-                cgroup_version: "1".into(),
-                arch: "amd64".into(),
-                host,
-            }),
+            engine: Some(Engine { name: "Docker 20.10".into(), api: "1.41".into(), cgroup_version: "1".into(), arch: arch().into(), host }),
+            endpoint: None,
+            own_kernel: Some("6.1".into()),
+            is_dynamic: false,
             trouble: String::new(),
             capabilities: Some(u64::MAX),
-            inotify_instances: Some(8192),
+            inotify_limit: Some(8192),
+            inotify_in_use: 0,
             inotify_watches: Some(524_288),
             files_left: Some(u64::MAX),
             own_files: Some(1024),
@@ -371,13 +437,36 @@ mod tests {
         facts
     }
 
+    fn blocking_names(facts: &Facts, has_kubernetes: bool) -> Vec<&'static str> {
+        blocking(facts, has_kubernetes).iter().map(|check| check.name).collect()
+    }
+
     #[test]
     fn three_nodes_need_more_than_the_usual_128_inotify_instances_on_cgroup_v2_only() {
-        let left = |facts| Facts { inotify_instances: Some(128 - 10), ..facts };
-        assert_eq!(inotify_warning(&left(well())), None);
-        let warning = inotify_warning(&left(engine_with(|e| e.cgroup_version = "2".into())));
-        assert!(warning.as_ref().is_some_and(|text| text.ends_with("sysctl -w fs.inotify.max_user_instances=8192")), "{warning:?}");
-        assert_eq!(inotify_warning(&Facts { inotify_instances: Some(2048), ..engine_with(|e| e.cgroup_version = "2".into()) }), None);
+        let v1 = Facts { inotify_limit: Some(128), inotify_in_use: 10, ..well() };
+        assert_eq!((inotify_warning(&v1), blocking(&v1, true)), (None, Vec::new()));
+
+        let v2 = Facts { inotify_limit: Some(128), ..engine_with(|e| e.cgroup_version = "2".into()) };
+        let fix = "sudo sysctl -w fs.inotify.max_user_instances=8192 | sudo tee -a /etc/sysctl.d/99-joinder.conf";
+        assert_eq!(blocking(&v2, true)[0].fix.as_deref(), Some(fix));
+        assert_eq!(blocking(&Facts { nodes: 2, ..v2 }, true), []);
+    }
+
+    #[test]
+    fn instances_that_others_use_only_cause_a_warning() {
+        let busy = Facts { inotify_in_use: 8190, ..well() };
+        assert!(inotify_warning(&busy).is_some_and(|text| text.contains("(2, needed 85)")));
+        assert_eq!(blocking(&busy, true), []);
+    }
+
+    #[test]
+    fn etcd_alone_is_only_blocked_by_another_machine() {
+        let poor = Facts { capabilities: Some(0), kmsg: Some(false), inotify_limit: Some(1), memory: Some(1), ..well() };
+        assert_eq!(blocking_names(&poor, true), ["capabilities", "/dev/kmsg", "inotify instances"]);
+        assert_eq!(blocking(&poor, false), []);
+
+        assert_eq!(blocking_names(&engine_with(|e| e.host.kernel = "6.12-linuxkit".into()), false), ["engine's machine"]);
+        assert_eq!(blocking(&engine_with(|e| e.host.kernel.clear()), true), []);
     }
 
     #[test]
@@ -393,6 +482,9 @@ mod tests {
         let cases: Vec<(&str, Verdict, Facts, &str)> = vec![
             ("engine", Verdict::Fail, Facts { engine: None, trouble: "cannot reach it: no\nhint: start it".into(), ..well() }, "start it"),
             ("engine", Verdict::Warn, engine_with(|e| e.host.rootless = true), "DOCKER_HOST"),
+            ("engine's machine", Verdict::Fail, engine_with(|e| e.host.kernel = "6.12-linuxkit".into()), "joinder-in-docker"),
+            ("engine's machine", Verdict::Fail, engine_with(|e| e.arch = "s390x".into()), "joinder for s390x"),
+            ("linking", Verdict::Warn, Facts { is_dynamic: true, ..well() }, "+crt-static"),
             ("cgroups", Verdict::Fail, engine_with(|e| e.host.cgroup_driver = "none".into()), "Delegate"),
             ("capabilities", Verdict::Fail, Facts { capabilities: Some(!(1 << 21)), ..well() }, "--cap-add"),
             ("/dev/kmsg", Verdict::Fail, Facts { kmsg: Some(false), ..well() }, "mknod"),
@@ -411,12 +503,7 @@ mod tests {
             ("memory", Verdict::Fail, Facts { memory: Some(GIB), ..well() }, "fewer nodes"),
             ("memory", Verdict::Warn, Facts { memory: Some(3 * GIB), ..well() }, "fewer nodes"),
             ("disk", Verdict::Fail, Facts { disk: Some(500 * MIB), ..well() }, "prune"),
-            (
-                "inotify instances",
-                Verdict::Fail,
-                Facts { inotify_instances: Some(16), ..well() },
-                "sysctl -w fs.inotify.max_user_instances=",
-            ),
+            ("inotify instances", Verdict::Fail, Facts { inotify_limit: Some(16), ..well() }, "sysctl -w fs.inotify.max_user_instances="),
             ("inotify watches", Verdict::Fail, Facts { inotify_watches: Some(16), ..well() }, "sysctl -w fs.inotify.max_user_watches="),
             ("open files", Verdict::Fail, Facts { files_left: Some(100), ..well() }, "sysctl -w fs.file-max="),
             ("joinder's open files", Verdict::Fail, Facts { own_files: Some(20), ..well() }, "ulimit -n"),
@@ -446,7 +533,7 @@ mod tests {
             engine: None,
             trouble: "no".into(),
             capabilities: None,
-            inotify_instances: None,
+            inotify_limit: None,
             inotify_watches: None,
             files_left: None,
             own_files: None,
@@ -459,7 +546,7 @@ mod tests {
             ..well()
         };
         let fine: Vec<&str> = all(&blind).iter().filter(|c| c.verdict == Verdict::Ok).map(|c| c.name).collect();
-        assert_eq!(fine, ["proxy variables"]);
+        assert_eq!(fine, ["linking", "proxy variables"]);
     }
 
     #[test]

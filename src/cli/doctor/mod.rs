@@ -2,7 +2,8 @@
 
 mod checks;
 mod gather;
+mod preflight;
 mod verb;
 
-pub(super) use gather::inotify_warning;
+pub(super) use preflight::{inotify_warning, preflight};
 pub(super) use verb::doctor;

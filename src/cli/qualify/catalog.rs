@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::cli::args::VarArgs;
 use crate::cli::{Ended, Failure, Output, files, show};
+use crate::cluster::Topology;
 use crate::report::Test;
 use crate::runner::Step;
 
@@ -77,6 +78,14 @@ pub(super) fn tests(versions: Option<(&Version, &Version)>) -> Result<Vec<Test>,
         }
     }
     Ok(all)
+}
+
+/// The cluster with the most Kubernetes nodes of all tests.
+pub(super) fn largest_cluster() -> Result<Option<Topology>, Failure> {
+    let workflows = files::load(&TESTS.map(PathBuf::from), &files::request(&VarArgs::default()))?;
+    let topologies = workflows.into_iter().flat_map(|(_, loaded)| loaded.plans).map(|plan| plan.topology);
+
+    Ok(topologies.filter(|topology| topology.etcd.is_none()).max_by_key(|topology| topology.nodes.len()))
 }
 
 /// kubeadm upgrades by one minor version at most.

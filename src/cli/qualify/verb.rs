@@ -14,7 +14,7 @@ use super::images::ImagePair;
 use super::rounds::RoundRunner;
 use crate::cli::args::{CountAs, OutputArgs};
 use crate::cli::value::{Partition, span};
-use crate::cli::{Ended, Exit, Output, Signals, diag, show};
+use crate::cli::{Ended, Exit, Output, Signals, diag, doctor, show};
 use crate::engine::image::ImageProvider;
 use crate::report::{Candidate, Comparison, Finding, Side};
 use crate::workflow::Span;
@@ -127,6 +127,10 @@ async fn compare(args: &QualifyArgs, mut comparison: Comparison, folder: &Folder
     let mut images = None;
     if has_work {
         let runtime = signals.runtime().await?;
+        if let Some(topology) = catalog::largest_cluster()? {
+            doctor::preflight(runtime.as_ref(), &topology).await?;
+        }
+
         let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &diag::say)?;
         let provided = signals.end(ImagePair::provide(&comparison, &provider).await)?;
         for side in [Side::New, Side::Old] {

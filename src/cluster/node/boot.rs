@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::clock::{ClockMismatch, check_clock};
 use super::files::{self, NodeFile, Overrides};
+use super::linking::LinkingError;
 use super::{PodNetwork, flags, path};
 use crate::agent::{self, Agent, AgentError, Call, CallResult, EtcdAccess, Output};
 use crate::engine::{ContainerSpec, Fault, Runtime, RuntimeError, Tar, api};
@@ -96,6 +97,9 @@ pub enum NodeError {
     /// It runs on another kernel.
     #[error(transparent)]
     Clock(#[from] ClockMismatch),
+    /// joinder cannot start in its image.
+    #[error(transparent)]
+    Linking(#[from] LinkingError),
     /// Its agent belongs to another version of joinder.
     #[error("{node} runs the agent of joinder {theirs}, this is {}: delete the cluster with the joinder that made it", env!("CARGO_PKG_VERSION"))]
     OtherVersion {

@@ -82,7 +82,7 @@ pub(super) fn archive_of_etcd(overrides: &Overrides, files: &[NodeFile]) -> io::
 
 fn begin(overrides: &Overrides, files: &[NodeFile]) -> io::Result<Archive> {
     let mut archive = Archive::default();
-    // the running program, even if it was called by another name; it is linked statically
+    // the running program, even if it was called by another name
     let joinder = overrides.joinder.as_deref().unwrap_or(Path::new("/proc/self/exe"));
     archive.copy(agent::PATH, 0o755, joinder)?;
     for (path, mode, bytes) in files {
