@@ -1,4 +1,4 @@
-# release.yml calls this after it has published a release: Debian packages are added to it, and the container image is pushed.
+# release.yml calls this after it has published a release: Debian packages and the launcher are added to it, and the container image is pushed.
 name: Packages
 on:
   workflow_call:
@@ -19,11 +19,15 @@ jobs:
     - name: Make the packages from the release's archives
       run: |
         gh release download "$TAG" --pattern 'joinder-*-linux-gnu.tar.xz' --dir target/packages
-        scripts/package target/packages
+        # the image is made of Debian's packages
+        docker run --rm --volume "$PWD:/joinder" --workdir /joinder debian:trixie \
+          sh -c 'apt-get update && apt-get install --yes xz-utils && scripts/package target/packages'
     - uses: actions/attest-build-provenance@v4
       with:
-        subject-path: target/packages/*.deb
-    - run: gh release upload --clobber "$TAG" target/packages/*.deb target/packages/*.deb.sha256
+        subject-path: |
+          target/packages/*.deb
+          target/packages/joinder-in-docker
+    - run: gh release upload --clobber "$TAG" target/packages/*.deb target/packages/*.deb.sha256 target/packages/joinder-in-docker
     - uses: docker/setup-buildx-action@v4
     - name: Push the container image
       run: |
