@@ -193,7 +193,7 @@ async fn a_pull_ends_wherever_the_registry_hangs() {
         };
         let (pulled, ()) = tokio::join!(engine.pull("none:1", &mut progress), skip_time);
         tokio::time::resume();
-        assert_eq!(pulled.expect_err("it hangs").said, "no data for 3m00s", "{said}");
+        assert_eq!(pulled.expect_err("it hangs").said, "no data for 3m", "{said}");
     }
 }
 
@@ -211,7 +211,8 @@ fn a_signal_during_a_pull_is_recorded_as_the_exit_code() {
 
 #[test]
 fn an_image_that_is_too_old_is_refused() {
-    const OLD: &str = r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.21.1"}}}"#;
+    const OLD: &str =
+        r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.21.1","io.joinder.etcd":"3.5.16"}}}"#;
     let output = Scripted::new(&[("GET", "/images/mine/json", 200, OLD)]).joinder(&["run", "join/first", "--image", "mine"]);
     assert_eq!(output.status.code(), Some(4), "{}", text(&output));
     assert!(text(&output).contains("with the image mine:1: kubeadm 1.21.1 is too old"), "{}", text(&output));
@@ -221,7 +222,10 @@ fn an_image_that_is_too_old_is_refused() {
 fn an_image_that_is_not_there_is_exit_4_with_the_command_that_builds_it() {
     let engine = Scripted::new(&[]);
     for (args, hint) in [
-        (&["create", "cluster"][..], "page not found\nhint: let the engine reach a registry, or build an image: joinder build node-image"),
+        (
+            &["create", "cluster"][..],
+            "page not found\nhint: let the engine reach the registry, name a mirror in JOINDER_IMAGES, or build an image",
+        ),
         (
             &["create", "cluster", "--image", "none:1"],
             "no image \"none:1\" in the container engine, and it cannot be pulled: page not found\nhint: check the name; if the registry needs a login, run `docker pull none:1` first; or build an image: joinder build node-image",
@@ -239,7 +243,8 @@ fn an_image_that_is_not_there_is_exit_4_with_the_command_that_builds_it() {
 
 #[test]
 fn a_full_disk_fails_the_creation_in_the_engines_words_and_leaves_nothing() {
-    const MINE: &str = r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.36.3"}}}"#;
+    const MINE: &str =
+        r#"{"Id":"sha256:1","RepoTags":["mine:1"],"Config":{"Labels":{"io.joinder.kubernetes":"v1.36.3","io.joinder.etcd":"3.6.16"}}}"#;
     const SPACE: &str = r#"{"message":"mkdir /var/lib/docker/overlay2/ab: no space left on device"}"#;
     let engine = Scripted::new(&[("GET", "/images/mine/json", 200, MINE), ("POST", "/containers/create", 500, SPACE)]);
     let output = engine.joinder(&["create", "cluster", "--image", "mine", "--nodes-only", "--kubernetes", "v1.36.3"]);

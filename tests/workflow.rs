@@ -202,6 +202,6 @@ fn imports_that_multiply_are_refused_once() {
         }
         std::fs::write(at(8), format!("version: {version}\ntasks: [{{name: a, cmd: 'true'}}]\n")).expect("written");
         let said = plans(&at(0), &request(&[])).expect_err("it would be sixteen million tasks").to_string();
-        assert_eq!(said.matches("more than 1000 imports").count(), 1, "{said}");
+        assert_eq!(said.matches("the limit \"imports\" of 1000").count(), 1, "{said}");
     }
 }

@@ -9,7 +9,7 @@ use crate::workflow::{Choice, Discovery, Load};
 
 /// A workflow with its cluster, tasks and expectations.
 pub(super) fn describe(plan: &Plan) -> String {
-    let choice = Choice(plan.choice.clone());
+    let choice = Choice::of(&plan.choice);
     let mut text = if plan.choice.is_empty() { plan.file.clone() } else { format!("{} [{choice}]", plan.file) };
     if !plan.summary.trim().is_empty() {
         let _ = write!(text, ": {}", plan.summary.trim_end());

@@ -46,7 +46,8 @@ pub(super) fn load(paths: &[PathBuf], request: &Request) -> Result<Each, Failure
 pub(super) fn plans(paths: &[PathBuf], request: &Request, select: &SelectArgs) -> Result<Vec<Plan>, Failure> {
     let each = load(paths, request)?;
     let wrong = |why: String| Failure(Exit::BadCommandLine, format!("error: {why}"));
-    for (name, value) in select.cases.iter().flat_map(|choice| &choice.0) {
+    let known_pairs = matrix_values(&each);
+    for (name, value) in select.cases.iter().flat_map(|choice| choice.pairs(&known_pairs)) {
         check_pair(name, value, &each).map_err(wrong)?;
     }
     let some: Vec<Plan> = each.into_iter().flat_map(|(_, loaded)| loaded.plans).collect();
@@ -58,6 +59,12 @@ pub(super) fn plans(paths: &[PathBuf], request: &Request, select: &SelectArgs) -
         None => some,
         Some(partition) => partition.of_all(some),
     })
+}
+
+/// Each axis of any file with each of its values.
+fn matrix_values(each: &Each) -> Vec<(&str, &str)> {
+    let axes = each.iter().flat_map(|(_, loaded)| &loaded.axes);
+    axes.flat_map(|(axis, values)| values.iter().map(move |value| (axis.as_str(), value.as_str()))).collect()
 }
 
 fn check_pair(name: &str, value: &str, each: &Each) -> Result<(), String> {

@@ -279,7 +279,8 @@ mod tests {
     fn versions_that_kind_has_not_published_are_needs() {
         let dir = tempfile::tempdir().expect("a folder");
         let file = dir.path().join("old.yaml");
-        let text = "version: 2\ncluster: {kubernetes: v1.36.1}\ntasks:\n- init: {}\n- upgrade: {to: v1.37, etcd: 3.7.4}\n";
+        let text =
+            "version: 2\ncluster: {kubernetes: v1.36.1}\ntasks:\n- {name: a, init: {}}\n- {name: b, upgrade: {to: v1.37, etcd: 3.7.4}}\n";
         std::fs::write(&file, text).expect("written");
 
         assert_eq!(needs(&plans(file), &Published::built_in()), ["etcd 3.7.4", "release v1.36.1"]);

@@ -15,7 +15,11 @@ use super::{ATTACH, Ended, EnvironmentError, Exit, InvokedAs, diag, engine};
 use crate::cluster;
 use crate::sys::env;
 use crate::sys::file::{replaceable, write_atomic};
+use crate::sys::input;
 use crate::sys::wait::{Attempt, Patience, wait};
+
+/// A kubeconfig with thousands of clusters is smaller.
+const MAX_BYTES: u64 = 256 << 20;
 
 /// Other programs hold the lock only for one read and one write.
 const LOCK: Duration = Duration::from_secs(3);
@@ -37,7 +41,7 @@ pub(super) async fn forget(entry: &str, file: Option<&Path>) -> anyhow::Result<(
     let Ok(paths) = paths(file) else { return Ok(()) };
     for path in paths.iter().filter(|path| path.is_file()) {
         // Checked without the lock first: usually nothing has to change, and the user may not be allowed to lock.
-        let text = fs::read_to_string(path).unwrap_or_default();
+        let text = input::read_to_string(path, MAX_BYTES).unwrap_or_default();
         if text.contains(entry) {
             change(path, |there| Ok(without(there, entry))).await?;
         }
@@ -108,7 +112,7 @@ async fn change(path: &Path, edit: impl FnOnce(Value) -> anyhow::Result<Option<V
     // Checked before the lock is created: otherwise /dev could get a lock file, or reading a FIFO would hold the lock forever.
     replaceable(path).with_context(|| format!("cannot write {}", path.display()))?;
     let _lock = Lock::of(path).await?;
-    let text = match fs::read_to_string(path) {
+    let text = match input::read_to_string(path, MAX_BYTES) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => String::new(),
         text => text.with_context(|| format!("cannot read {}", path.display()))?,
     };

@@ -1,9 +1,11 @@
 //! `joinder lint`: reports all mistakes in workflow files, and runs nothing.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::args::VarArgs;
 use super::{Ended, diag, show};
+use crate::report::plain;
 use crate::runner::Loaded;
 
 pub(super) fn lint(files: &[PathBuf], vars: &VarArgs) -> Ended {
@@ -13,6 +15,15 @@ pub(super) fn lint(files: &[PathBuf], vars: &VarArgs) -> Ended {
         format!("{}: {}, {}\n", file.display(), count(loaded.plans.len(), "case"), count(tasks, "task"))
     };
     let each = super::files::load(files, &super::files::request(vars))?;
+    for (file, loaded) in &each {
+        let warnings: BTreeSet<&String> = loaded.plans.iter().flat_map(|plan| &plan.topology.warnings).collect();
+        let name = file.display().to_string();
+        for warning in warnings {
+            let place = if warning.starts_with(&name) { String::new() } else { format!("{name}: ") };
+            diag::say(&plain(&format!("warning: {place}{warning}")));
+        }
+    }
+
     let (files, cases) = (each.len(), each.iter().map(|(_, loaded)| loaded.plans.len()).sum());
     let shown = show::write(&each.into_iter().map(line).collect::<String>());
     if files > 1 {

@@ -9,6 +9,7 @@ use super::{Exit, Failure, diag, files};
 use crate::report::{self, FailedCase, plain};
 use crate::runner::{Plan, Request};
 use crate::sys::secret::{MASK, mask};
+use crate::workflow::limits::SCHEDULED_CASES;
 use crate::workflow::{Choice, example};
 
 /// Maximum number of rounds for `--until-fail` without a number.
@@ -38,15 +39,24 @@ impl ScheduledCase {
 }
 
 /// All rounds in order, each with all cases. Round R uses its seed + R - 1, so that one round can be run alone.
-pub(super) fn turns(cases: &[Seeded], args: &RoundArgs) -> Vec<ScheduledCase> {
-    let rounds = args.repeat.map_or(if args.until_fail { PLENTY } else { 1 }, u32::from);
+pub(super) fn turns(cases: &[Seeded], args: &RoundArgs) -> Result<Vec<ScheduledCase>, Failure> {
+    let max_rounds = u32::try_from(SCHEDULED_CASES.max / cases.len().max(1)).unwrap_or(u32::MAX);
+    let rounds = args.repeat.map_or(if args.until_fail { PLENTY.min(max_rounds) } else { 1 }, u32::from);
+    if rounds > max_rounds {
+        let why = format!("{rounds} rounds of {} cases: {}", cases.len(), SCHEDULED_CASES.exceeded());
+        return Err(Failure(
+            Exit::BadCommandLine,
+            format!("error: {why}\nhint: use fewer rounds, or select cases with --case or --partition"),
+        ));
+    }
+
     let turn = |round: u32, plan: &Arc<Plan>, seed: u64| ScheduledCase {
         plan: plan.clone(),
         round,
         rounds,
         seed: seed.wrapping_add(u64::from(round - 1)),
     };
-    (1..=rounds).flat_map(|round| cases.iter().map(move |(plan, seed)| turn(round, plan, *seed))).collect()
+    Ok((1..=rounds).flat_map(|round| cases.iter().map(move |(plan, seed)| turn(round, plan, *seed))).collect())
 }
 
 /// The cases of a run that failed or were inconclusive, with their seeds, planned again from their files.
@@ -125,7 +135,7 @@ fn planned(case: &FailedCase, dir: &Path, request: &Request) -> Result<Vec<Seede
     vars.extend(request.vars.iter().cloned());
 
     let visible: Vec<_> = case.choice.iter().filter(|pair| !is_masked(pair)).cloned().collect();
-    let choice = (!visible.is_empty()).then_some(Choice(visible));
+    let choice = (!visible.is_empty()).then(|| Choice::of(&visible));
     let request = Request { cases: choice.into_iter().collect(), vars, ..request.clone() };
     let each = files::load(&[case.file.clone().into()], &request)?;
 
@@ -147,7 +157,7 @@ mod tests {
     }
 
     fn seen(args: &RoundArgs) -> Vec<(String, u64)> {
-        turns(&cases(), args).iter().map(|turn| (turn.name(), turn.seed)).collect()
+        turns(&cases(), args).expect("few").iter().map(|turn| (turn.name(), turn.seed)).collect()
     }
 
     #[test]
@@ -163,7 +173,7 @@ mod tests {
     #[test]
     fn all_rounds_of_a_case_share_its_plan() {
         let cases = cases();
-        let all = turns(&cases, &RoundArgs { until_fail: true, ..RoundArgs::default() });
+        let all = turns(&cases, &RoundArgs { until_fail: true, ..RoundArgs::default() }).expect("few");
         assert!(all.iter().all(|turn| Arc::ptr_eq(&turn.plan, &cases[0].0)), "a plan has some kilobytes, and a matrix many cases");
     }
 }

@@ -83,8 +83,8 @@ pub(super) async fn run(mut args: RunArgs, style: OutputStyle) -> Ended {
         let describe = |plan: &Plan| if as_kinder(plan) { output::dry_run(plan) } else { plain(&dry_run::describe(plan)) };
         return show::write(&plans().map(describe).collect::<String>());
     }
+    let turns = rounds::turns(&cases, &args.rounds)?;
     let signals = Signals::listen();
-    let turns = rounds::turns(&cases, &args.rounds);
     signals.end(execute(&args, style, &run, turns, &request, &signals).await)
 }
 

@@ -1,7 +1,7 @@
 //! `joinder get runs`: the runs in a folder, read from the first and last events of each.
 
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
+use std::io::{BufRead, Read, Seek, SeekFrom};
 use std::path::Path;
 
 use anyhow::Context;
@@ -9,6 +9,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{Ended, Output, diag, show};
+use crate::report::events_file;
+use crate::sys::input;
 
 /// The cases of a run begin after its first event and perhaps some notes.
 const FIRST: usize = 20;
@@ -51,7 +53,7 @@ pub(super) fn has_runs(dir: &Path) -> bool {
 /// The runs in `dir`, oldest first, or `dir` itself if it is a run.
 fn list(dir: &Path) -> anyhow::Result<Vec<Kept>> {
     let read = |path: &Path, name: String| {
-        let events = path.join("events.jsonl");
+        let events = events_file(path);
         events.is_file().then(|| kept(&events, name).with_context(|| format!("cannot read {}", events.display()))).transpose()
     };
     if let Some(own) = read(dir, dir.display().to_string())? {
@@ -72,9 +74,8 @@ fn list(dir: &Path) -> anyhow::Result<Vec<Kept>> {
 }
 
 fn kept(events: &Path, name: String) -> std::io::Result<Kept> {
-    let mut file = File::open(events)?;
     let mut kept = Kept { name, run: None, began: None, workflow: None, exit: None };
-    let mut lines = BufReader::new(&file).take(FIRST as u64 * LONGEST);
+    let mut lines = input::open(events)?.take(FIRST as u64 * LONGEST);
     for _ in 0..FIRST {
         let mut line = Vec::new();
         lines.read_until(b'\n', &mut line)?;
@@ -90,14 +91,35 @@ fn kept(events: &Path, name: String) -> std::io::Result<Kept> {
             _ => {}
         }
     }
-    let length = file.metadata()?.len();
-    file.seek(SeekFrom::Start(length.saturating_sub(LONGEST)))?;
-    let mut tail = Vec::new();
-    file.take(LONGEST).read_to_end(&mut tail)?;
+    let tail = tail(events)?;
     let last = tail.trim_ascii_end().rsplit(|b| *b == b'\n').next().unwrap_or_default();
     let last: Value = serde_json::from_slice(last).unwrap_or_default();
     kept.exit = last["exit"].as_u64().filter(|_| last["type"] == "run-finished");
     Ok(kept)
+}
+
+/// The end of a text, with at least its last line.
+fn tail(path: &Path) -> std::io::Result<Vec<u8>> {
+    let mut file = File::open(path)?;
+    let mut tail = Vec::new();
+    if input::is_plain_utf8(&file)? {
+        let length = file.metadata()?.len();
+        file.seek(SeekFrom::Start(length.saturating_sub(LONGEST)))?;
+        file.take(LONGEST).read_to_end(&mut tail)?;
+        return Ok(tail);
+    }
+
+    // a compressed file can only be read from its start
+    let mut reader = input::open(path)?;
+    loop {
+        let mut line = Vec::new();
+        if reader.by_ref().take(LONGEST).read_until(b'\n', &mut line)? == 0 {
+            return Ok(tail);
+        }
+        if !line.trim_ascii().is_empty() {
+            tail = line;
+        }
+    }
 }
 
 #[cfg(test)]

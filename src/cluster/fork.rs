@@ -22,6 +22,7 @@ use crate::engine::image::find;
 use crate::engine::{Runtime, RuntimeError, label};
 use crate::sys::clock::Stamp;
 use crate::sys::file::open_regular;
+use crate::sys::input;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, Patience, WaitError, wait};
 
@@ -162,7 +163,7 @@ impl Saved {
     pub fn read(dir: &Path) -> Result<Self> {
         let file = dir.join(DESCRIPTION);
         let read = || {
-            let value: Value = serde_json::from_reader(open_regular(&file)?)?;
+            let value: Value = serde_json::from_reader(input::open(&file)?)?;
             if value["format"].as_u64() > Some(FORMAT.into()) {
                 return Err(io::Error::other("a newer joinder wrote it"));
             }

@@ -160,7 +160,9 @@ fn max_learners(args: &[(String, String)], env: &BTreeMap<String, String>) -> us
 
 /// etcd's flags. On a slow machine, late heartbeats must not cause elections.
 fn args(spec: &ClusterSpec, patience: u32) -> Vec<(String, String)> {
-    let mut args: Vec<_> = spec.etcd.args.0.iter().map(|(name, value)| (name.clone(), value.0.clone())).collect();
+    // flags are often copied with their dashes
+    let mut args: Vec<_> =
+        spec.etcd.args.0.iter().map(|(name, value)| (name.trim_start_matches('-').to_owned(), value.0.clone())).collect();
     for (name, usual_ms) in [("heartbeat-interval", 100), ("election-timeout", 1000)] {
         if patience > 1 && !args.iter().any(|(given, _)| given == name) {
             args.push((name.to_owned(), (usual_ms * patience).to_string()));
@@ -284,7 +286,8 @@ impl Topology {
         if patience() > 1 {
             warnings.push(format!("with --patience {0}, all time limits are {0} times as long as shown", patience()));
         }
-        if etcd.is_none() && control_planes.is_multiple_of(2) {
+        // two are the smallest cluster in which a control plane joins
+        if etcd.is_none() && control_planes > 2 && control_planes.is_multiple_of(2) {
             warnings.push(format!(
                 "{control_planes} control planes: etcd tolerates the loss of {} voters, the same as with {}; an odd number is better",
                 (control_planes - 1) / 2,
@@ -515,8 +518,9 @@ mod tests {
     }
 
     #[test]
-    fn an_even_number_warns_and_zero_is_an_error() {
-        assert_eq!(Topology::of(&spec(2, 0), None).expect("fine").warnings.len(), 1);
+    fn an_even_number_above_two_warns_and_zero_is_an_error() {
+        assert_eq!(Topology::of(&spec(2, 0), None).expect("fine").warnings.len(), 0);
+        assert_eq!(Topology::of(&spec(4, 0), None).expect("fine").warnings.len(), 1);
         assert_eq!(Topology::of(&spec(0, 0), None), Err(vec![TopologyError::no_control_plane()]));
     }
 }

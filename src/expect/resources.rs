@@ -35,7 +35,7 @@ pub enum Of {
 /// Bounds for an amount, the time that is covered, and which nodes count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[serde(bound(deserialize = "T: FromStr<Err = String>"))]
+#[serde(bound(deserialize = "T: FromStr<Err: std::fmt::Display>"))]
 pub struct Amount<T> {
     /// Exactly this.
     pub equals: Option<Limit<T>>,
@@ -86,11 +86,13 @@ pub enum Limit<T> {
     Times(Percent),
 }
 
-impl<'de, T: FromStr<Err = String>> Deserialize<'de> for Limit<T> {
+impl<'de, T: FromStr<Err: std::fmt::Display>> Deserialize<'de> for Limit<T> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let text = String::deserialize(from)?;
-        let read = if text.trim_end().ends_with('%') { text.parse().map(Self::Times) } else { text.parse().map(Self::Is) };
-        read.map_err(de::Error::custom)
+        if text.trim_end().ends_with('%') {
+            return text.parse().map(Self::Times).map_err(de::Error::custom);
+        }
+        text.parse().map(Self::Is).map_err(de::Error::custom)
     }
 }
 

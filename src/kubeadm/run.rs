@@ -22,14 +22,14 @@ const KILLED: &str = "it was killed";
 #[derive(Debug, Error)]
 pub enum KubeadmError {
     /// kubeadm failed.
-    #[error("kubeadm {command} failed on {node} in phase {phase}: {error}")]
+    #[error("kubeadm {command} failed on {node} {}: {error}", kubeadm::in_phase(.phase.as_deref()))]
     Failed {
         /// `init`, `join`.
         command: String,
         /// The node.
         node: String,
         /// The phase that its error names, or else the last one that it announced.
-        phase: String,
+        phase: Option<String>,
         /// Its own error, or its exit code.
         error: String,
     },
@@ -118,7 +118,6 @@ impl Kubeadm {
             End::Exited(Some(0)) => Ok(()),
             End::Stopped => Err(KubeadmError::Stopped { command, node }),
             End::Exited(code) => {
-                let phase = phase.unwrap_or_else(|| "before the first".into());
                 let exit = code.map_or_else(
                     || KILLED.to_owned(),
                     |c| format!("exit code {c}, last line: {}", follow.lines.last().map_or("", |(_, line)| line)),

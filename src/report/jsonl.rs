@@ -9,8 +9,11 @@ use super::files::{Drawn, of_case, of_run};
 use super::junit;
 use super::ledger::Ledger;
 use super::logs::Logs;
-use crate::event::{Entry, Event, State};
+use crate::event::{Case, Entry, Event, State};
 use crate::sys::file::{replaceable, write_atomic};
+
+/// Up to this many tasks, a killed run leaves a JUnit file with all that it had done.
+const ALWAYS_CURRENT_TASKS: usize = 100;
 
 /// Says what could not be written.
 fn failed(path: &Path) -> impl Fn(io::Error) -> io::Error {
@@ -23,6 +26,7 @@ pub struct Artifacts {
     events: BufWriter<File>,
     logs: Logs,
     ledger: Option<Ledger>,
+    junit_changes: usize,
     failed: Option<String>,
 }
 
@@ -36,7 +40,7 @@ impl Artifacts {
         let events = dir.join("events.jsonl");
         replaceable(&events).map_err(failed(dir))?;
         let file = File::create(events).map_err(failed(dir))?;
-        Ok(Self { dir: dir.to_owned(), events: BufWriter::new(file), logs: Logs::new(dir), ledger: None, failed: None })
+        Ok(Self { dir: dir.to_owned(), events: BufWriter::new(file), logs: Logs::new(dir), ledger: None, junit_changes: 0, failed: None })
     }
 
     /// Also appends each round to a ledger.
@@ -64,7 +68,7 @@ impl Artifacts {
             self.put(of_case(run, case, entry.at));
         }
         if let Some(case) = &run.case {
-            if junit::changes(&entry.event) {
+            if junit::changes(&entry.event) && self.is_junit_due(case) {
                 self.put([(Path::new(&case.folder).join(junit::FILE), junit::xml(case, entry.at))]);
             }
             let written = self.logs.apply(entry, case);
@@ -73,6 +77,13 @@ impl Artifacts {
         if let (Event::RunFinished { exit, took }, true) = (&entry.event, run.done.is_empty()) {
             self.put([(PathBuf::from(junit::FILE), junit::without_case(*exit, *took))]);
         }
+    }
+
+    /// Counts a change of the JUnit file. Writing it takes longer the more tasks it has, so a long case writes it less often.
+    fn is_junit_due(&mut self, case: &Case) -> bool {
+        self.junit_changes += 1;
+        let interval = if case.tasks.len() <= ALWAYS_CURRENT_TASKS { 1 } else { case.tasks.len() / 10 };
+        self.junit_changes.is_multiple_of(interval)
     }
 
     /// Writes each file completely, or leaves the old one unchanged.

@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs::{File, OpenOptions};
-use std::io::{self, BufReader, Write};
+use std::io::{self, Write};
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf, absolute};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use jiff::{Timestamp, Unit};
@@ -17,8 +17,10 @@ use super::markdown::markdown;
 use super::rebuild::line;
 use super::rounds::{Outcome, Tally};
 use super::tone::shorten;
+use super::workflow_name::{RoundsWorkflow, ambiguous_names, path_name, short_name};
 use crate::event::{Case, INVARIANTS, State, Task, UsedImage, Verdict, Work};
-use crate::sys::file::{open_regular, replaceable};
+use crate::sys::file::replaceable;
+use crate::sys::input;
 use crate::sys::secret::{self, MASK};
 
 /// Increase it if an older joinder would misread a line. New keys alone do not need that.
@@ -40,6 +42,9 @@ pub struct Entry {
     commit: Option<String>,
     began: Timestamp,
     pub(super) workflow: String,
+    /// Tells workflows with the same short name apart. Ledgers of joinder 0.2.0 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    file: Option<String>,
     pub(super) case: String,
     /// The case's number in its run, if a mask in `case` may hide what tells it from another case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -112,7 +117,8 @@ impl Entry {
             joinder,
             commit: option_env!("JOINDER_COMMIT").map(str::to_owned),
             began: case.began.wall.round(Unit::Second).unwrap_or(case.began.wall),
-            workflow: workflow(Path::new(&case.file)),
+            workflow: short_name(Path::new(&case.file)),
+            file: Some(path_name(Path::new(&case.file))),
             case: chosen.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" "),
             index: case.choice.iter().any(|(_, value)| value.contains(MASK)).then_some(case.index),
             kubernetes: case.kubernetes.clone(),
@@ -187,13 +193,6 @@ impl Entry {
     }
 }
 
-/// `join/parallel` for `workflows/join/parallel.yaml`, whatever the current folder was.
-fn workflow(file: &Path) -> String {
-    let whole = absolute(file).unwrap_or_else(|_| file.to_owned());
-    let parts = [whole.parent().and_then(Path::file_name), whole.file_stem()];
-    parts.into_iter().flatten().map(|part| part.to_string_lossy()).collect::<Vec<_>>().join("/")
-}
-
 /// Failed steps, and expectations and invariants with this verdict.
 fn reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
     let reason = |check: String, saw: &str| Reason {
@@ -219,7 +218,12 @@ impl Ledger {
         if let Some(dir) = path.parent() {
             std::fs::create_dir_all(dir)?;
         }
-        OpenOptions::new().read(true).append(true).create(true).open(path).map(Self)
+
+        let file = OpenOptions::new().read(true).append(true).create(true).open(path)?;
+        if !input::is_plain_utf8(&file)? {
+            return Err(io::Error::other("rounds cannot be appended to a compressed or UTF-16 ledger; name a new file, and merge both"));
+        }
+        Ok(Self(file))
     }
 
     /// Appends a case that has ended, unless a signal stopped it.
@@ -256,8 +260,23 @@ pub struct Merged {
 /// # Errors
 /// If a file cannot be read.
 pub fn merge(files: &[PathBuf]) -> io::Result<Merged> {
-    let Rounds { all, doubts, .. } = read(files)?;
+    let Rounds { mut all, doubts, .. } = read(files)?;
+    tell_apart(&mut all);
     Ok(Merged { table: if all.is_empty() { String::new() } else { table(&all) }, doubts })
+}
+
+/// Names the rounds of different files by their paths, if their short names are the same.
+fn tell_apart(rounds: &mut [Entry]) {
+    let workflows = rounds
+        .iter()
+        .filter_map(|round| Some(RoundsWorkflow { run: &round.run, short_name: &round.workflow, path_name: round.file.as_ref()? }));
+    let ambiguous = ambiguous_names(workflows);
+
+    for round in rounds.iter_mut().filter(|round| ambiguous.contains(&round.workflow)) {
+        if let Some(file) = &round.file {
+            round.workflow.clone_from(file);
+        }
+    }
 }
 
 /// What was read from ledgers.
@@ -278,7 +297,7 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
         let mut skipped: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
         let (mut number, mut is_empty, mut has_round) = (0, true, false);
         let failed = |e: io::Error| io::Error::new(e.kind(), format!("cannot read {}: {e}", path.display()));
-        let mut reader = BufReader::new(open_regular(path).map_err(failed)?);
+        let mut reader = input::open(path).map_err(failed)?;
         while let Some((bytes, whole)) = line(&mut reader).map_err(failed)? {
             number += 1;
             for part in parts(&bytes) {
@@ -286,7 +305,8 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
                 let why = match parse(part, whole) {
                     Ok(round) => {
                         has_round = true;
-                        let place = *places.entry((round.run.clone(), round.row(), round.round, round.index)).or_insert(rounds.all.len());
+                        let identity = (round.run.clone(), round.row(), round.file.clone(), round.round, round.index);
+                        let place = *places.entry(identity).or_insert(rounds.all.len());
                         let Some(counted) = rounds.all.get_mut(place) else {
                             rounds.all.push(round);
                             continue;

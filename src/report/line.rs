@@ -1,7 +1,7 @@
 //! One event as text, or nothing if it is not worth a line. Pure.
 
 use super::tone::{Tone, cut, unless_empty, verdict};
-use crate::event::upstream::kubeadm::failed_phase;
+use crate::event::upstream::kubeadm::{failed_phase, in_phase};
 use crate::event::{Case, CaseEnd, Entry, Event, FaultMoment, INVARIANTS, Moment, Outcome, Task, Verdict, Work};
 use crate::sys::clock::human;
 
@@ -57,8 +57,8 @@ pub(super) fn words(entry: &Entry, verbose: bool) -> Option<(Tone, String)> {
         }
         Event::KubeadmFinished { node, error: Some(error), phase, .. } => {
             // older records have the last announced phase in `phase`
-            let phase = failed_phase(error).or(phase.as_deref()).unwrap_or("before the first");
-            (Tone::Bad, format!("  {node}: kubeadm failed in phase {phase}: {error}"))
+            let phase = in_phase(failed_phase(error).or(phase.as_deref()));
+            (Tone::Bad, format!("  {node}: kubeadm failed {phase}: {error}"))
         }
         Event::Member { id, name, moment, .. } => {
             let name = unless_empty(" (", name, ")");

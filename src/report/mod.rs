@@ -35,6 +35,7 @@ mod summary;
 mod tone;
 mod trace;
 mod view;
+mod workflow_name;
 
 pub use board::{Board, Member, Row, Slot, Use};
 pub use compare::compare;
@@ -46,7 +47,7 @@ pub use ledger::{Entry as LedgerEntry, merge};
 pub use line::plain_words as words;
 pub use mode::{harmless, harmless_json, printable};
 pub use qualify::{Candidate, Comparison, Finding, Side, Test};
-pub use rebuild::{RebuildError, events, rebuild};
+pub use rebuild::{RebuildError, events, events_file, rebuild};
 pub use screen::{Screen, reader_gone};
 pub use summary::Written;
 pub use tone::plain;

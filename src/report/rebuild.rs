@@ -1,6 +1,6 @@
 //! `joinder report`: recreates all output from `events.jsonl`, which may be incomplete, damaged, malicious, or from another version.
 
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, BufRead, Read};
 use std::path::{Component, Path, PathBuf};
 
 use serde::Deserialize;
@@ -11,7 +11,8 @@ use super::page;
 use super::summary;
 use crate::event::{Entry, Event, FORMAT, OLDEST_FORMAT, State};
 use crate::sys::clock::Stamp;
-use crate::sys::file::{open_regular, write_atomic};
+use crate::sys::file::write_atomic;
+use crate::sys::input;
 
 /// joinder never writes longer lines.
 const LONGEST: u64 = 64 << 20;
@@ -81,7 +82,7 @@ pub fn rebuild(dir: &Path) -> Result<Rebuilt, RebuildError> {
     })?;
     written?;
     if run.cases().next().is_none() {
-        return Err(RebuildError::NoCase(dir.join("events.jsonl")));
+        return Err(RebuildError::NoCase(events_file(dir)));
     }
     if let Some(case) = &run.case {
         write(of_case(&run, case, doubts.last))?;
@@ -144,11 +145,17 @@ pub fn events(dir: &Path, mut apply: impl FnMut(&Entry)) -> Result<Doubts, Rebui
     unmasked_events(dir, |entry| apply(&entry.masked()))
 }
 
+/// The record in a run's folder. It may have been compressed since.
+pub fn events_file(dir: &Path) -> PathBuf {
+    let [plain, compressed] = ["events.jsonl", "events.jsonl.gz"].map(|name| dir.join(name));
+    if !plain.exists() && compressed.exists() { compressed } else { plain }
+}
+
 /// The same with the secrets that joinder 0.2.0 has recorded. Not for output.
 pub(super) fn unmasked_events(dir: &Path, mut apply: impl FnMut(Entry)) -> Result<Doubts, RebuildError> {
-    let path = dir.join("events.jsonl");
+    let path = events_file(dir);
     let failed = |e| RebuildError::Read(path.clone(), e);
-    let mut reader = BufReader::new(open_regular(&path).map_err(failed)?);
+    let mut reader = input::open(&path).map_err(failed)?;
     let (mut unknown, mut damaged, mut missing, mut astray, mut torn) = (0, 0, 0_usize, 0, false);
     let (mut highest, mut last) = (0, None);
     while let Some((bytes, whole)) = line(&mut reader).map_err(failed)? {

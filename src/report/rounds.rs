@@ -1,5 +1,6 @@
 //! Statistics over many rounds of one case: the pass rate, the highest likely failure rate, and times. Pure.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -71,17 +72,24 @@ impl Tally {
 
 /// A line for each case with several rounds.
 pub(super) fn lines(run: &State) -> Vec<String> {
-    let mut all: Vec<(&str, Tally)> = Vec::new();
+    let mut tallies: Vec<(&Case, Tally)> = Vec::new();
+    let mut index_by_name_and_file: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
+
     for case in run.done.iter().filter(|case| case.rounds > 1) {
-        let at = all.iter().position(|(name, _)| *name == case.base()).unwrap_or_else(|| {
-            all.push((case.base(), Tally::default()));
-            all.len() - 1
-        });
+        let index = *index_by_name_and_file.entry(case.base()).or_default().entry(&case.file).or_insert(tallies.len());
+        if index == tallies.len() {
+            tallies.push((case, Tally::default()));
+        }
         if let Some(outcome) = Outcome::of(case) {
-            all[at].1.add(outcome, case.works.get(&Work::Joins).copied());
+            tallies[index].1.add(outcome, case.works.get(&Work::Joins).copied());
         }
     }
-    all.iter().map(|(name, tally)| line(name, tally)).collect()
+
+    let lines = tallies.iter().map(|(case, tally)| match index_by_name_and_file[case.base()].len() {
+        1 => line(case.base(), tally),
+        _ => line(&format!("{} ({})", case.base(), case.file), tally),
+    });
+    lines.collect()
 }
 
 fn line(name: &str, tally: &Tally) -> String {

@@ -77,6 +77,7 @@ impl RunStep for Exec {
     fn describe(&self) -> String {
         let what = match &self.command {
             Command::Command(words) => shell::short(words),
+            Command::Script(script) if script.lines().count() == 1 => "a script of 1 line".to_owned(),
             Command::Script(script) => format!("a script of {} lines", script.lines().count()),
         };
         let code = if self.exit_code == 0 { String::new() } else { format!(", exit code {} expected", self.exit_code) };

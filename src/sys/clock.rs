@@ -56,6 +56,7 @@ pub fn human(took: Duration) -> String {
     match ms {
         0..1_000 => format!("{ms}ms"),
         1_000..120_000 => format!("{:.1}s", took.as_secs_f64()),
+        _ if took.as_secs().is_multiple_of(60) => format!("{}m", took.as_secs() / 60),
         _ => format!("{}m{:02}s", took.as_secs() / 60, took.as_secs() % 60),
     }
 }
@@ -66,7 +67,9 @@ mod tests {
 
     #[test]
     fn durations_read_like_a_person_says_them() {
-        for (ms, want) in [(0, "0ms"), (412, "412ms"), (999, "999ms"), (1_000, "1.0s"), (83_440, "83.4s"), (123_000, "2m03s")] {
+        for (ms, want) in
+            [(0, "0ms"), (412, "412ms"), (999, "999ms"), (1_000, "1.0s"), (83_440, "83.4s"), (123_000, "2m03s"), (600_000, "10m")]
+        {
             assert_eq!(human(Duration::from_millis(ms)), want);
         }
     }

@@ -7,6 +7,7 @@ pub(crate) mod arbitrary;
 pub mod clock;
 pub mod env;
 pub mod file;
+pub mod input;
 mod mutex;
 pub mod own;
 pub mod owner;

@@ -5,6 +5,7 @@
 mod examples;
 pub(crate) mod expand;
 pub(crate) mod file;
+pub mod limits;
 mod value;
 
 pub(crate) use examples::{example, examples};

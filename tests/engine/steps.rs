@@ -341,11 +341,7 @@ async fn a_wait_without_a_limit_of_its_own_ends_with_the_task_and_says_what_it_s
     let mut plan = with(vec![task("it", Step::Wait(wait(State::Ready)))]);
     plan.tasks[1].step = Step::Join(Join { nodes: Some(picks(&["cp2"])), ..Default::default() });
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
-    assert!(
-        ran.reason().starts_with("4 ready: not within 5m00s; ") && ran.reason().contains("one-worker-1: not Ready"),
-        "{}",
-        ran.reason()
-    );
+    assert!(ran.reason().starts_with("4 ready: not within 5m; ") && ran.reason().contains("one-worker-1: not Ready"), "{}", ran.reason());
 }
 
 #[tokio::test(start_paused = true)]
@@ -412,7 +408,7 @@ async fn what_does_not_come_back_is_named() {
     let etcd = Task { timeout: Span(Duration::from_mins(10)), ..task("it", Step::Restart(restart(&["cp2"], Part::Etcd, Ending::Kill))) };
     let down = ran(&rig, vec![etcd]).await;
     assert!(
-        down.reason().starts_with("etcd of one-control-plane-2: not within 6m00s") && down.reason().ends_with("last seen: it is down"),
+        down.reason().starts_with("etcd of one-control-plane-2: not within 6m") && down.reason().ends_with("last seen: it is down"),
         "{}",
         down.reason()
     );

@@ -20,7 +20,7 @@ use super::http;
 use super::rootfs::entries;
 use super::version::{MinorVersion, Version};
 use crate::sys::env;
-use crate::sys::file::open_regular;
+use crate::sys::input;
 use crate::sys::wait::{Attempt, Patience, wait};
 
 /// Programs.
@@ -130,7 +130,11 @@ fn local(path: &Path, what: What) -> Result<Located, String> {
         return Err(format!("it has no {}", missing.join(", ")));
     }
     let version = match what {
-        What::All => Some(version_in(&std::fs::read_to_string(path.join(VERSION)).map_err(|e| format!("{VERSION}: {e}"))?)?),
+        What::All => Some(version_in(
+            &input::open(&path.join(VERSION))
+                .and_then(|file| io::read_to_string(file.take(LONGEST)))
+                .map_err(|e| format!("{VERSION}: {e}"))?,
+        )?),
         _ => None,
     };
     // also take further images, such as coredns and pause in a folder that was extracted from an image
@@ -218,7 +222,7 @@ impl Label {
         match place(kind, &format!("{name}.txt")) {
             Place::Url(url) => Ok(Self::At(url)),
             Place::Folder(path) => {
-                let text = open_regular(&path).and_then(|file| io::read_to_string(file.take(LONGEST)));
+                let text = input::open(&path).and_then(|file| io::read_to_string(file.take(LONGEST)));
                 told(label, &text.map_err(|e| format!("cannot read label {label} in {}: {e}", path.display()))?).map(Self::Is)
             }
         }

@@ -1,12 +1,11 @@
 //! The list of published images: kind's node images, and the repository of etcd's own.
 
-use std::io::Read;
 use std::path::Path;
 
 use super::error::{ImageError, OnPath};
 use super::version::{Version, VersionRequest};
 use crate::sys::env;
-use crate::sys::file::open_regular;
+use crate::sys::input;
 
 /// The variable that names a file which replaces the list.
 pub(super) const SETTING: &str = "JOINDER_IMAGES";
@@ -45,11 +44,8 @@ impl Published {
         let Some(file) = env::var(SETTING) else { return Ok(Self::built_in()) };
 
         let path = Path::new(&file);
-        let mut bytes = Vec::new();
-        open_regular(path)
-            .and_then(|file| file.take(MAX_LIST_BYTES).read_to_end(&mut bytes))
-            .on("read the file of JOINDER_IMAGES,", path)?;
-        Self::parse(&String::from_utf8_lossy(&bytes), &file)
+        let text = input::read_to_string(path, MAX_LIST_BYTES).on("read the file of JOINDER_IMAGES,", path)?;
+        Self::parse(&text, &file)
     }
 
     /// The images that kind had published when this program was built.

@@ -6,7 +6,6 @@ use tokio::time::Instant;
 
 use super::engine::Say;
 use super::error::{Doing, ImageError};
-use super::find::reference;
 use super::host;
 use super::published::without_digest;
 use crate::engine::{Fault, Image, Pulling, Runtime, RuntimeError};
@@ -40,18 +39,17 @@ pub(super) async fn existing(runtime: &dyn Runtime, name: &str) -> Result<Option
     if image.tags.is_empty() {
         image.tags.push(name.to_owned());
     }
-    check_architecture(&image)?;
+    check_architecture(&image, name)?;
     Ok(Some(image))
 }
 
 /// joinder copies itself into nodes, so they need its own architecture.
-fn check_architecture(image: &Image) -> Result<(), ImageError> {
+fn check_architecture(image: &Image, name: &str) -> Result<(), ImageError> {
     let local = host::arch();
     if image.arch.is_empty() || image.arch == local {
         return Ok(());
     }
 
-    let name = reference(image);
     Err(ImageError::Unusable {
         why: format!("{name} is an image for {}, but joinder runs on {local}", image.arch),
         hint: format!("replace it: docker pull --platform linux/{local} {name}"),
@@ -109,9 +107,9 @@ mod tests {
     #[test]
     fn an_image_for_another_processor_is_refused() {
         let image = |arch: &str| Image { id: "sha256:0".into(), arch: arch.into(), ..Image::default() };
-        assert!(check_architecture(&image(host::arch())).is_ok() && check_architecture(&image("")).is_ok());
-        let error = check_architecture(&image("s390x")).expect_err("another").to_string();
-        assert!(error.starts_with("sha256:0 is an image for s390x, but joinder runs on "), "{error}");
+        assert!(check_architecture(&image(host::arch()), "a:1").is_ok() && check_architecture(&image(""), "a:1").is_ok());
+        let error = check_architecture(&image("s390x"), "a:1").expect_err("another").to_string();
+        assert!(error.starts_with("a:1 is an image for s390x, but joinder runs on "), "{error}");
     }
 
     #[tokio::test(start_paused = true)]

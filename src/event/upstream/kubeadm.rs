@@ -54,6 +54,11 @@ pub const ETCD_UNAVAILABLE: &str = "timeout waiting for etcd cluster to be avail
 /// The kubelet got no certificate (`cmd/phases/join/kubelet.go`).
 pub const NO_CERTIFICATE: &str = "failed while waiting for TLS bootstrap";
 
+/// When kubeadm failed, for a message.
+pub fn in_phase(phase: Option<&str>) -> String {
+    phase.map_or_else(|| "before its first phase".to_owned(), |phase| format!("in phase {phase}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -55,7 +55,7 @@ mod tests {
     fn a_task_that_had_to_be_ended_breaks_it_unless_that_is_ignored() {
         let late = || Outcome::TimedOut { limit: Duration::from_mins(5) };
         let judged = |outcome, counts| EventFixture::new(1).task("join", outcome, counts).judged(Invariant::Limits);
-        assert_eq!(judged(late(), true), (Verdict::Fail, "task \"join\" was ended at its limit of 5m00s".into()));
+        assert_eq!(judged(late(), true), (Verdict::Fail, "task \"join\" was ended at its limit of 5m".into()));
         assert_eq!(judged(late(), false).0, Verdict::Pass);
         assert_eq!(judged(Outcome::Failed { reason: "x".into() }, true).0, Verdict::Pass);
         assert_eq!(EventFixture::new(1).judged(Invariant::Limits).0, Verdict::NotApplicable);

@@ -19,6 +19,7 @@ pub(super) struct File {
     pub(super) vars: BTreeMap<String, Raw>,
     pub(super) env: BTreeMap<String, Raw>,
     pub(super) tasks: Vec<Task>,
+    pub(super) warnings: Vec<String>,
 }
 
 /// One task as it is written. A missing key is an empty text without a place.
@@ -57,7 +58,13 @@ pub(super) fn file(root: &Node, problems: &mut Vec<Problem>) -> File {
         read.problems.push(Problem::at(place, "the workflow has no tasks; add at least one"));
     }
     let tasks = tasks.iter().filter_map(|task| read.task(task)).collect();
-    File { summary: read.text(get("summary")).text, vars: read.texts(get("vars")), env: read.texts(get("env")), tasks }
+    File {
+        summary: read.text(get("summary")).text,
+        vars: read.texts(get("vars")),
+        env: read.texts(get("env")),
+        tasks,
+        warnings: Vec::new(),
+    }
 }
 
 struct Reader<'a> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::decode::{self, File};
 use super::merge::merge;
+use super::traps;
 use crate::cluster::Topology;
 use crate::expect::Invariants;
 use crate::runner::{self, Artifacts, Language, Loaded, Plan, Request, Step, Task};
@@ -59,6 +60,7 @@ fn version_1(path: &Path, root: Node, request: &Request, sources: &mut Sources, 
 fn whole(mut root: Node, path: &Path, above: &mut Vec<PathBuf>, sources: &mut Sources, problems: &mut Vec<Problem>) -> File {
     merge(&mut root, problems);
     let mut file = decode::file(&root, problems);
+    file.warnings = traps::changed_values(&root, sources);
     above.push(path.canonicalize().unwrap_or_else(|_| path.to_owned()));
     for task in std::mem::take(&mut file.tasks) {
         if task.import.text.is_empty() {
@@ -70,6 +72,7 @@ fn whole(mut root: Node, path: &Path, above: &mut Vec<PathBuf>, sources: &mut So
         let Some((target, root)) = read else { continue };
         let imported = whole(root, &target, above, sources, problems);
         file.tasks.extend(imported.tasks);
+        file.warnings.extend(imported.warnings);
         // the importing file overrides its imports; of two imports, the first wins
         for (own, others) in [(&mut file.vars, imported.vars), (&mut file.env, imported.env)] {
             for (name, raw) in others {
@@ -117,6 +120,7 @@ fn plan(path: &Path, file: File, request: &Request, sources: &Sources, problems:
         teach(problem, &file.vars);
     }
     let mut topology = Topology::of(&ClusterSpec::default(), request.name.as_deref()).ok()?;
+    topology.warnings.extend(file.warnings);
     let short = tasks.iter().filter(|task| task.timeout.0 < UNLIKELY);
     topology.warnings.extend(
         short.map(|task| format!("task-{:02} has {} ns: a timeout without a unit is nanoseconds", task.index, task.timeout.0.as_nanos())),

@@ -5,6 +5,7 @@ mod decode;
 mod duration;
 mod load;
 mod merge;
+mod traps;
 
 pub(super) use decode::task_limit;
 pub use duration::parse as go_duration;

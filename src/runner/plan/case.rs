@@ -1,6 +1,6 @@
 //! Makes a plan from the YAML tree of one case.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::Path as File;
 
 use schemars::JsonSchema;
@@ -79,7 +79,7 @@ pub(super) fn plan(root: &Node, whole: bool, given: Given<'_>, problems: &mut Ve
     if case.tasks.is_empty() {
         findings.wrong(&path, "the workflow has no tasks");
     }
-    number(&mut case.tasks, &path, &mut 0, &mut BTreeSet::new(), &mut findings);
+    number(&mut case.tasks, &path, &mut 0, &mut BTreeMap::new(), &mut findings);
     let Some(topology) = topology else { return (None, true) };
     check::known_bad(&case.known_bad, &case.tasks, &mut findings);
     check::tasks(&case.tasks, &topology, &case.cluster, &case.load, &mut findings);
@@ -109,7 +109,7 @@ pub(super) fn plan(root: &Node, whole: bool, given: Given<'_>, problems: &mut Ve
 }
 
 /// Numbers the tasks (those of a group after it) and checks their names. A name that an imported file repeats gets a number.
-fn number(tasks: &mut [Task], list: &Path, last: &mut usize, names: &mut BTreeSet<String>, findings: &mut Findings<'_>) {
+fn number(tasks: &mut [Task], list: &Path, last: &mut usize, names: &mut BTreeMap<String, usize>, findings: &mut Findings<'_>) {
     for (at, task) in tasks.iter_mut().enumerate() {
         let path = list.index(at);
         *last += 1;
@@ -118,15 +118,26 @@ fn number(tasks: &mut [Task], list: &Path, last: &mut usize, names: &mut BTreeSe
             findings.wrong_with(&path, "this task has no name", "add `name: …`, which logs and reports show");
         } else if task.name.contains(char::is_control) {
             findings.wrong(&path.key("name"), format!("the name {:?} contains a character that would break log lines", task.name));
-        } else if names.contains(&task.name) && !findings.is_imported(&path.key("name")) {
+        } else if names.contains_key(&task.name) && !findings.is_imported(&path.key("name")) {
             findings.wrong(&path.key("name"), format!("an earlier task is already named {:?}", task.name));
-        } else if names.contains(&task.name) {
-            let numbered = |n: usize| format!("{} ({n})", task.name);
-            task.name = (2..=names.len() + 2).map(numbered).find(|name| !names.contains(name)).unwrap_or_default();
+        } else if names.contains_key(&task.name) {
+            task.name = numbered_name(&task.name, names);
         }
-        names.insert(task.name.clone());
+        names.entry(task.name.clone()).or_insert(1);
         if let Step::Group(group) = &mut task.step {
             number(&mut group.tasks, &path.key("group").key("tasks"), last, names, findings);
+        }
+    }
+}
+
+/// A free name such as `join (2)`. `names` has the last number that each name has got.
+fn numbered_name(name: &str, names: &mut BTreeMap<String, usize>) -> String {
+    loop {
+        let number = names.entry(name.to_owned()).or_insert(1);
+        *number += 1;
+        let numbered = format!("{name} ({number})");
+        if !names.contains_key(&numbered) {
+            return numbered;
         }
     }
 }
@@ -209,9 +220,9 @@ mod tests {
             let aliases = vec![format!("*a{}", n - 1); 9].join(",");
             text + &format!("a{n}: &a{n} [{aliases}]\n")
         });
-        assert!(problems(&bomb)[0].contains("more than 100000 values"), "{:?}", problems(&bomb));
+        assert!(problems(&bomb)[0].contains("values with aliases and imports"), "{:?}", problems(&bomb));
         let deep = "[".repeat(100) + &"]".repeat(100);
-        assert!(problems(&deep)[0].contains("nested"), "{:?}", problems(&deep));
+        assert!(problems(&deep)[0].contains("depth of lists and maps"), "{:?}", problems(&deep));
         assert!(problems("a: &a [*a]\n")[0].contains("alias"), "{:?}", problems("a: &a [*a]\n"));
     }
 }

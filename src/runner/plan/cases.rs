@@ -8,7 +8,8 @@ use super::case::{self, Given};
 use super::types::Plan;
 use crate::sys::secret;
 use crate::workflow::expand::{self, Choice, Complete, Labels, Raw, Unknown};
-use crate::workflow::file::{self, Dialect, Node, Problem, Problems, Sources, Value};
+use crate::workflow::file::{self, Dialect, Node, Place, Problem, Problems, Sources, Value};
+use crate::workflow::limits::{MAX_PROBLEMS, PLANNED_SIZE, PLANNED_TASKS};
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]
@@ -117,11 +118,22 @@ fn of_cases(path: &Path, mut whole: Complete, request: &Request, sources: &Sourc
         .collect();
     let axes = expand::axes(matrix, &set, problems);
     let combinations = expand::combinations(&axes, matrix, problems);
+    let size = CaseSize::of(&whole);
     let mut found = Found::default();
     let mut plans = Vec::new();
     let mut axes: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let (mut cases, mut partial) = (0, false);
+    // with `--case`, it is only known afterwards how many are planned
+    let planned = if request.cases.is_empty() { combinations.len() } else { 1 };
+    if let Err(problem) = size.check(combinations.len(), planned) {
+        problems.push(problem);
+        return Loaded::default();
+    }
+
     for combination in combinations {
+        if found.0.len() >= MAX_PROBLEMS {
+            break;
+        }
         let mut raw = whole.vars.clone();
         raw.extend(combination.iter().cloned());
         raw.extend(set.clone());
@@ -134,16 +146,20 @@ fn of_cases(path: &Path, mut whole: Complete, request: &Request, sources: &Sourc
         }
         // errors in matrix values are always reported, errors in a case only if the case was requested
         if !request.cases.is_empty() && !request.cases.iter().any(|wanted| wanted.holds(&choice)) {
-            found.apply(own, &Choice(choice));
+            found.apply(own, &Choice::of(&choice));
             continue;
         }
         cases += 1;
+        if let Err(problem) = size.check(0, cases) {
+            problems.push(problem);
+            break;
+        }
         let root = expand::written_out(&whole, &values, sources, &mut own);
         let env = whole.env.keys().filter_map(|name| Some((name.clone(), values.env.get(name)?.clone()))).collect();
         let given = Given { file: path, choice: &choice, name: request.name.as_deref(), env };
         let (plan, unchecked) = case::plan(&root, whole.whole && own.is_empty(), given, &mut own);
         partial |= unchecked;
-        found.apply(own, &Choice(choice.clone()));
+        found.apply(own, &Choice::of(&choice));
         plans.extend(plan);
     }
     problems.extend(found.reported(cases));
@@ -154,13 +170,51 @@ fn of_cases(path: &Path, mut whole: Complete, request: &Request, sources: &Sourc
     Loaded { plans, vars, partial, axes }
 }
 
+/// What one case costs.
+struct CaseSize {
+    place: Place,
+    tasks: usize,
+    /// Vars are evaluated for each combination of the matrix, also if it is not selected.
+    var_bytes: usize,
+    plan_bytes: usize,
+}
+
+impl CaseSize {
+    /// The memory of a value, in addition to its text.
+    const BYTES_PER_VALUE: usize = 64;
+
+    fn of(file: &Complete) -> Self {
+        let amount = file.root.amount();
+        let vars = file.vars.iter().chain(&file.env);
+        Self {
+            place: file.root.place,
+            tasks: count_tasks(&file.root),
+            var_bytes: vars.map(|(name, raw)| name.len() + raw.text.len() + Self::BYTES_PER_VALUE).sum(),
+            plan_bytes: amount.bytes + amount.values * Self::BYTES_PER_VALUE,
+        }
+    }
+
+    fn check(&self, evaluated: usize, planned: usize) -> Result<(), Problem> {
+        let checked = PLANNED_TASKS
+            .check(planned * self.tasks, self.place)
+            .and_then(|()| PLANNED_SIZE.check((planned * self.plan_bytes).max(evaluated * self.var_bytes), self.place));
+        checked.map_err(|problem| problem.help("split the file, or select fewer cases with --var"))
+    }
+}
+
+/// The tasks of a file or a group, with those in its groups.
+fn count_tasks(parent: &Node) -> usize {
+    let Some(Value::List(tasks)) = parent.get("tasks").map(|node| &node.value) else { return 0 };
+    tasks.iter().map(|task| 1 + task.get("group").map_or(0, count_tasks)).sum()
+}
+
 /// Problems of all cases, each once.
 #[derive(Default)]
 struct Found(Vec<(Problem, usize, Choice)>);
 
 impl Found {
     fn apply(&mut self, problems: Vec<Problem>, case: &Choice) {
-        for problem in problems {
+        for problem in problems.into_iter().take(MAX_PROBLEMS) {
             match self.0.iter_mut().find(|(known, ..)| *known == problem) {
                 Some((_, count, _)) => *count += 1,
                 None => self.0.push((problem, 1, case.clone())),

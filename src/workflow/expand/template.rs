@@ -143,6 +143,7 @@ fn action(text: &str, start: usize) -> (Vec<Asked>, usize) {
 /// # Errors
 /// Unknown names, each with its own position if it can be found, and the engine's errors.
 pub(crate) fn expand(text: &str, place: Place, values: &Values, sources: &Sources) -> Result<String, Vec<Problem>> {
+    sources.add_template_output(0, place).map_err(|problem| vec![problem])?;
     let asked = names(text);
     let unknown = || asked.iter().filter_map(|name| unknown(name, text, place, values, sources)).collect::<Vec<_>>();
     if values.unknown == Unknown::Everywhere {
@@ -158,9 +159,9 @@ pub(crate) fn expand(text: &str, place: Place, values: &Values, sources: &Source
     template.add_func("resolve", resolve);
     template.add_func("index", index);
     let wrong = |why: String| vec![Problem::at(place, format!("this template cannot be evaluated: {}", teach(&why)))];
-    template.parse(text).map_err(|e| wrong(e.to_string()))?;
+    template.parse(without_last_backslashes(text)).map_err(|e| wrong(e.to_string()))?;
     LABELS.set(values.labels.clone());
-    let written = template.render(&Context::from(whole(values, &asked)));
+    let written = template.render(&Context::from(whole(values, &asked, may_use_any_name(text))));
     LABELS.take();
     let written = written.map_err(|e| match e.to_string() {
         why if why.contains(UNKNOWN) => unknown(),
@@ -170,13 +171,63 @@ pub(crate) fn expand(text: &str, place: Place, values: &Values, sources: &Source
     if written.contains(NO_VALUE) && !text.contains(NO_VALUE) {
         return Err(wrong("it uses a value that does not exist; use `.vars.NAME` or `.env.NAME`".into()));
     }
+    sources.add_template_output(written.len(), place).map_err(|problem| vec![problem])?;
     Ok(written)
 }
 
-/// All values by name. Unknown names are functions that fail when called: the engine itself would output nothing for them.
-fn whole(values: &Values, asked: &[Asked]) -> Value {
-    let map = |of: &BTreeMap<String, String>| of.iter().map(|(name, value)| (name.clone(), Value::String(value.clone()))).collect();
-    let (mut vars, mut env): (HashMap<String, Value>, HashMap<String, Value>) = (map(&values.vars), map(&values.env));
+/// The engine takes the quote after an escaped backslash for an escaped quote, so `"a\\"` becomes `"a\x5c"`.
+fn without_last_backslashes(text: &str) -> String {
+    let mut rewritten = String::new();
+    let mut rest = text;
+    while let Some(open) = rest.find("{{") {
+        let (_, end) = action(rest, open + 2);
+        rewritten += &rest[..open];
+        rewritten += &rewrite_strings(&rest[open..end]);
+        rest = &rest[end..];
+    }
+    rewritten + rest
+}
+
+fn rewrite_strings(action: &str) -> String {
+    let mut rewritten = String::new();
+    let mut quote = None;
+    let mut characters = action.chars().peekable();
+
+    while let Some(character) = characters.next() {
+        rewritten.push(character);
+        match (quote, character) {
+            (Some('"' | '\''), '\\') => match characters.next() {
+                Some('\\') if quote == Some('"') && characters.peek() == Some(&'"') => rewritten += "x5c",
+                escaped => rewritten.extend(escaped),
+            },
+            (Some(open), _) if character == open => quote = None,
+            (None, '"' | '`' | '\'') => quote = Some(character),
+            _ => {}
+        }
+    }
+    rewritten
+}
+
+/// Whether a template can reach values that it does not name, as with `index .vars "a-b"`, `range .env` or `.`.
+fn may_use_any_name(text: &str) -> bool {
+    text.split("{{").skip(1).any(|action| {
+        let without_names = action.replace(".vars.", "").replace(".env.", "");
+        let has_string = action.contains(['"', '`']);
+        // `}}` in a string does not end the action
+        let code = if has_string { &without_names } else { without_names.split("}}").next().unwrap_or_default() };
+        code.contains(['.', '$'])
+    })
+}
+
+/// The values by name: all, or only those that are asked for, which saves copying them for each template. Unknown names are functions that
+/// fail when called: the engine itself would output nothing for them.
+fn whole(values: &Values, asked: &[Asked], needs_all: bool) -> Value {
+    let asked = asked.iter();
+    let [mut vars, mut env]: [HashMap<String, Value>; 2] = [&values.vars, &values.env].map(|known| {
+        let pairs: Vec<_> =
+            if needs_all { known.iter().collect() } else { asked.clone().filter_map(|asked| known.get_key_value(&asked.name)).collect() };
+        pairs.into_iter().map(|(name, value)| (name.clone(), Value::String(value.clone()))).collect()
+    });
     let mut all = HashMap::new();
     for name in asked {
         let of = match name.kind {

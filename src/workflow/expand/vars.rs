@@ -6,6 +6,7 @@ use super::template;
 use super::{Labels, Unknown, Values};
 use crate::sys::secret;
 use crate::workflow::file::{Node, Place, Problem, Sources, Value};
+use crate::workflow::limits::VAR_DEPTH;
 
 /// A var before its template is evaluated.
 #[derive(Clone, Debug, Default)]
@@ -94,6 +95,11 @@ impl Resolver<'_> {
             }
             self.problems.push(problem);
             // set a value, so that values that refer to it are not reported too
+            self.values(kind).insert(name.to_owned(), String::new());
+            return;
+        }
+        if let Err(problem) = VAR_DEPTH.check(self.open.len() + 1, place) {
+            self.problems.push(problem);
             self.values(kind).insert(name.to_owned(), String::new());
             return;
         }

@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 
 use super::decode::{De, ONE_OF};
 use super::{Node, Problem, Value};
+use crate::workflow::limits::MAX_PROBLEMS;
 
 /// The result of reading a type from a tree.
 pub(crate) struct Read<T> {
@@ -22,7 +23,8 @@ pub(crate) fn decode<T: DeserializeOwned>(root: &Node, problems: &mut Vec<Proble
     let mut rest = std::borrow::Cow::Borrowed(root);
     // A key that was removed must not be reported as missing: (the map's id, the key).
     let mut left_out: HashSet<(usize, String)> = HashSet::new();
-    loop {
+    // each mistake costs another reading; one that follows from another is not reported
+    for _ in 0..2 * MAX_PROBLEMS {
         let misfit = match T::deserialize(De(&rest)) {
             Ok(value) => return Read { value: Some(value), whole: left_out.is_empty() },
             Err(misfit) => misfit,
@@ -33,11 +35,15 @@ pub(crate) fn decode<T: DeserializeOwned>(root: &Node, problems: &mut Vec<Proble
         if !follows {
             problems.extend(misfit.problem());
         }
+        if problems.len() >= MAX_PROBLEMS {
+            break;
+        }
         let Some(from) = node.and_then(|id| remove(rest.to_mut(), id)) else {
             return Read { value: None, whole: false };
         };
         left_out.insert(from);
     }
+    Read { value: None, whole: false }
 }
 
 /// Removes a node from its map or list; returns the id of the map or list, and the key.

@@ -81,7 +81,6 @@ impl Misfit {
 
     fn unknown_key(key: &str, known: &[&'static str]) -> Self {
         let help = match suggestion(key, known.iter().copied()) {
-            _ if key == "<<" => "merge keys are not supported: write the keys out, or let an alias stand for a whole value".into(),
             _ if matches!(key, "args" | "dir") => format!("`{key}` belongs to `cmd`"),
             _ if key == "import" => "import tasks in the file's own list, not in a group".into(),
             _ if key.contains("{{") => "a key cannot be a template, only a value can".into(),

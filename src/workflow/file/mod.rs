@@ -1,5 +1,6 @@
 //! Reads a file into plain types: the tree with positions, the errors, and how they are displayed.
 
+mod advice;
 mod collect;
 mod decode;
 mod findings;

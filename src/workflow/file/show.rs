@@ -5,6 +5,7 @@ use std::fmt;
 use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
 
 use super::{Place, Problem, Sources};
+use crate::workflow::limits::MAX_PROBLEMS;
 
 /// Maximum number of errors displayed; the others are only counted.
 const MOST_SHOWN: usize = 50;
@@ -22,9 +23,11 @@ pub struct Problems {
 
 impl Problems {
     pub(crate) fn new(sources: Sources, mut all: Vec<Problem>, partial: bool) -> Self {
+        all.extend(sources.false_space());
         // In the order of the file, not of the checks.
         all.sort_by_key(|problem| problem.place);
         all.dedup();
+        all.truncate(MAX_PROBLEMS);
         Self { sources, all, partial }
     }
 
@@ -67,7 +70,9 @@ impl fmt::Display for Problems {
         if different.len() > MOST_SHOWN {
             write!(f, "\n\n… and {} more", different.len() - MOST_SHOWN)?;
         }
-        if self.partial {
+        if self.all.len() >= MAX_PROBLEMS {
+            write!(f, "\n\nFix these first: after {MAX_PROBLEMS} mistakes, the rest is not checked.")?;
+        } else if self.partial {
             f.write_str("\n\nFix this first: checks across tasks were skipped and may find more.")?;
         }
         Ok(())

@@ -1,15 +1,35 @@
 //! YAML as a tree with positions. YAML 1.1 and 1.2 differ in the types of unquoted scalars; here, this only matters for keys.
 
 use std::collections::HashMap;
+use std::ops::Range;
 
 use granit_parser::{Event, Parser, ScalarStyle, Span};
 
-use super::{Place, Problem, yaml11};
+use super::{Place, Problem, advice, yaml11};
+use crate::workflow::limits::{DEPTH, EXPANDED_SIZE, MAX_PROBLEMS, VALUES};
 
-/// Maximum number of nodes in a file with all aliases expanded. A workflow has a few hundred.
-const MOST_NODES: usize = 100_000;
-/// Maximum depth of nested lists and maps. A workflow needs about a dozen.
-const MOST_DEPTH: usize = 64;
+/// How much a part of a file amounts to, with its aliases expanded.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Amount {
+    pub(crate) values: usize,
+    pub(crate) bytes: usize,
+}
+
+impl Amount {
+    fn add(&mut self, other: Self) {
+        self.values += other.values;
+        self.bytes += other.bytes;
+    }
+
+    fn check(self, place: Place) -> Result<(), Problem> {
+        VALUES.check(self.values, place)?;
+        EXPANDED_SIZE.check(self.bytes, place)
+    }
+
+    pub(super) fn is_above_limits(self) -> bool {
+        self.values > VALUES.max || self.bytes > EXPANDED_SIZE.max
+    }
+}
 
 /// How YAML is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -160,13 +180,20 @@ impl Node {
         place
     }
 
-    /// Number of nodes, including this one.
-    fn count(&self) -> usize {
+    /// What this node and those below it amount to.
+    pub(crate) fn amount(&self) -> Amount {
+        let mut total = Amount { values: 1, bytes: 0 };
         match &self.value {
-            Value::Scalar(_) => 1,
-            Value::List(items) => 1 + items.iter().map(Self::count).sum::<usize>(),
-            Value::Map(entries) => 1 + entries.iter().map(|entry| entry.node.count()).sum::<usize>(),
+            Value::Scalar(text) => total.bytes = text.text.len(),
+            Value::List(items) => items.iter().for_each(|item| total.add(item.amount())),
+            Value::Map(entries) => {
+                for entry in entries {
+                    total.add(Amount { values: 1, bytes: entry.key.len() });
+                    total.add(entry.node.amount());
+                }
+            }
         }
+        total
     }
 }
 
@@ -199,8 +226,14 @@ fn read_keys(node: &mut Node, dialect: Dialect, text: &str, problems: &mut Vec<P
         Value::List(items) => return items.iter_mut().for_each(|item| read_keys(item, dialect, text, problems)),
         Value::Map(entries) => entries,
     };
+    let mut first_places: HashMap<String, Place> = HashMap::new();
     for mut entry in std::mem::take(entries) {
         read_keys(&mut entry.node, dialect, text, problems);
+        if dialect == Dialect::Yaml12 && entry.plain && entry.key == "<<" {
+            let problem = Problem::at(entry.at, "merge keys are not supported");
+            problems.push(problem.help("write the keys out, or let an alias stand for a whole value"));
+            continue;
+        }
         if dialect == Dialect::Yaml11 && entry.plain {
             let Some(key) = yaml11::key(&entry.key) else {
                 problems.push(Problem::at(entry.at, "this cannot be a key").help("put it into quotes if it is a name"));
@@ -208,26 +241,31 @@ fn read_keys(node: &mut Node, dialect: Dialect, text: &str, problems: &mut Vec<P
             };
             entry.key = key;
         }
-        let Some(first) = entries.iter().find(|first| first.key == entry.key) else {
+        let Some(first) = first_places.get(&entry.key) else {
+            first_places.insert(entry.key.clone(), entry.at);
             entries.push(entry);
             continue;
         };
-        let line = 1 + text[..first.at.start].matches('\n').count();
+        if problems.len() >= MAX_PROBLEMS {
+            continue;
+        }
+        let line = 1 + text[..first.start].matches('\n').count();
         let problem = Problem::at(entry.at, format!("the key `{}` already exists in line {line}", entry.key));
         problems.push(problem.help("remove one of them"));
     }
 }
 
-/// Parses one document.
+/// Parses one document, and adds what it amounts to.
 ///
 /// # Errors
 /// Errors that prevent reading the text.
-pub(super) fn parse(file: usize, text: &str, first_id: usize) -> Result<Tree, Problem> {
+pub(super) fn parse(file: usize, text: &str, first_id: usize, amount: &mut Amount) -> Result<Tree, Problem> {
     let mut builder = Builder {
         file,
         text,
         next_id: first_id,
-        nodes: 0,
+        amount,
+        line: 0..0,
         open: Vec::new(),
         anchors: HashMap::new(),
         root: None,
@@ -238,16 +276,16 @@ pub(super) fn parse(file: usize, text: &str, first_id: usize) -> Result<Tree, Pr
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|e| {
             let at = e.marker().byte_offset().unwrap_or(0).min(text.len());
-            teach(&e.info(), Place { file, start: at, end: at }, text)
+            advice::syntax_error(&e.info(), Place { file, start: at, end: at }, text)
         })?;
         if let Event::DocumentStart(..) = event {
             documents += 1;
             if documents == 2 {
                 let place = builder.place(&span);
-                builder.strict.push(
-                    Problem::at(place, "a second document begins here")
-                        .help("a workflow file has one document; move the other one to its own file"),
-                );
+                if has_content(&text[place.start..]) {
+                    let problem = Problem::at(place, "a second document begins here");
+                    builder.strict.push(problem.help("a workflow file has one document; move the other one to its own file"));
+                }
                 break;
             }
         }
@@ -257,31 +295,19 @@ pub(super) fn parse(file: usize, text: &str, first_id: usize) -> Result<Tree, Pr
     Ok(Tree { raw, problems: builder.problems, strict: builder.strict })
 }
 
-/// The parser's errors in plain words.
-fn teach(info: &str, place: Place, text: &str) -> Problem {
-    let problem = Problem::at(place, info);
-    let rest = &text[place.start..];
-    let help = if info.contains("tab") {
-        "YAML is indented with spaces, never with tabs"
-    } else if rest.starts_with(['@', '`']) {
-        "a word that begins with this sign needs quotes, as in \"@cp*\""
-    } else if info.contains("unknown anchor") {
-        "in YAML, *NAME is an alias for a value marked with &NAME earlier; if this is a text, put it into quotes"
-    } else if info.contains("mapping values are not allowed") {
-        "a text that contains `: ` needs quotes; otherwise this line is indented too far, or the line above is incomplete"
-    } else if info.contains("did not find expected") {
-        "a text that contains `: `, `, ` or a bracket needs quotes here; otherwise a bracket is not closed, or the indentation is wrong"
-    } else {
-        return problem;
-    };
-    problem.help(help)
+/// Whether a text has more than markers of documents and comments.
+fn has_content(text: &str) -> bool {
+    text.lines().any(|line| !matches!(line.split('#').next().unwrap_or_default().trim(), "" | "---" | "..."))
 }
 
 struct Builder<'a> {
     file: usize,
     text: &'a str,
     next_id: usize,
-    nodes: usize,
+    /// Of this file and the earlier ones.
+    amount: &'a mut Amount,
+    /// From a recent position to the end of its line. A file in JSON may be one long line.
+    line: Range<usize>,
     open: Vec<Open>,
     anchors: HashMap<usize, Node>,
     root: Option<Node>,
@@ -298,11 +324,14 @@ struct Open {
 }
 
 impl Builder<'_> {
-    fn place(&self, span: &Span) -> Place {
-        let offset = |at: Option<usize>| at.unwrap_or(0).min(self.text.len());
-        let (start, mut end) = (offset(span.start.byte_offset()), offset(span.end.byte_offset()));
+    fn place(&mut self, span: &Span) -> Place {
+        let [start, mut end] = [span.start, span.end].map(|marker| marker.byte_offset().unwrap_or(0).min(self.text.len()));
+        if !self.line.contains(&start) {
+            self.line = start..self.text[start..].find('\n').map_or(self.text.len(), |at| start + at);
+        }
+
         // A collection's own span may be empty or very long: use its first line.
-        let line_end = self.text[start..].find('\n').map_or(self.text.len(), |at| start + at);
+        let line_end = self.line.end;
         end = end.clamp(start, line_end);
         if end == start {
             end = start + self.text[start..line_end].trim_end().len();
@@ -328,12 +357,12 @@ impl Builder<'_> {
                 let node = self.node(place, value)?;
                 self.value(node, anchor, place)
             }
-            Event::Alias(id) => match self.anchors.get(&id).cloned() {
-                Some(mut node) => {
-                    self.nodes += node.count();
-                    self.check_size(place)?;
-                    node.place = place;
-                    self.value(node, 0, place)
+            Event::Alias(id) => match self.anchors.get(&id) {
+                Some(anchored) => {
+                    self.amount.add(anchored.amount());
+                    self.amount.check(place)?;
+                    let copy = Node { place, ..anchored.clone() };
+                    self.value(copy, 0, place)
                 }
                 None => Err(Problem::at(place, "an alias cannot be used inside the value that it refers to")),
             },
@@ -351,22 +380,13 @@ impl Builder<'_> {
 
     fn node(&mut self, place: Place, value: Value) -> Result<Node, Problem> {
         self.next_id += 1;
-        self.nodes += 1;
-        self.check_size(place)?;
+        self.amount.values += 1;
+        self.amount.check(place)?;
         Ok(Node { id: self.next_id, place, value })
     }
 
-    fn check_size(&self, place: Place) -> Result<(), Problem> {
-        if self.nodes <= MOST_NODES {
-            return Ok(());
-        }
-        Err(Problem::at(place, format!("with its aliases written out the file has more than {MOST_NODES} values")))
-    }
-
     fn begin(&mut self, place: Place, value: Value, anchor: usize) -> Result<(), Problem> {
-        if self.open.len() >= MOST_DEPTH {
-            return Err(Problem::at(place, format!("lists and maps are nested more than {MOST_DEPTH} deep")));
-        }
+        DEPTH.check(self.open.len() + 1, place)?;
         let node = self.node(place, value)?;
         self.open.push(Open { node, anchor, key: None });
         Ok(())
@@ -375,6 +395,8 @@ impl Builder<'_> {
     /// Adds a complete value to the open list or map, as a key or as a value.
     fn value(&mut self, node: Node, anchor: usize, place: Place) -> Result<(), Problem> {
         if anchor != 0 {
+            self.amount.add(node.amount());
+            self.amount.check(place)?;
             self.anchors.insert(anchor, node.clone());
         }
         let Some(open) = self.open.last_mut() else {

@@ -5,6 +5,7 @@ mod load;
 mod named;
 mod residue;
 mod selector;
+mod size;
 mod unit;
 mod version;
 
@@ -13,6 +14,7 @@ pub use load::Load;
 pub use named::{Named, Scalar};
 pub use residue::Residue;
 pub use selector::{Pick, Selector};
+pub use size::Size;
 pub(crate) use unit::as_text;
-pub use unit::{Comparable, Compare, Percent, Size, Span};
+pub use unit::{Comparable, Compare, Percent, Span};
 pub use version::{Demand, When};

@@ -29,52 +29,17 @@ impl FromStr for Span {
         if text.parse::<f64>().is_ok_and(f64::is_finite) {
             return Err(format!("the duration {text:?} has no unit\nhelp: {example}"));
         }
+        if may_group_digits(text) {
+            return Err(format!("the duration {text:?} has a comma, which can mean two things\nhelp: write it as in 1500ms or 1.5s"));
+        }
         let span: jiff::SignedDuration = text.parse().map_err(|_| format!("{text:?} is not a duration\nhelp: {example}"))?;
         Duration::try_from(span).map(Self).map_err(|_| format!("the duration {text:?} is negative\nhelp: {example}"))
     }
 }
 
-/// A size with its unit: `512B`, `300MiB`, `2GB`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Size(pub u64);
-
-/// Units of sizes, the larger ones first.
-const UNITS: [(&str, u64); 9] = [
-    ("TiB", 1 << 40),
-    ("GiB", 1 << 30),
-    ("MiB", 1 << 20),
-    ("KiB", 1 << 10),
-    ("TB", 1_000_000_000_000),
-    ("GB", 1_000_000_000),
-    ("MB", 1_000_000),
-    ("kB", 1_000),
-    ("B", 1),
-];
-
-impl fmt::Display for Size {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (unit, factor) = UNITS.into_iter().find(|(unit, factor)| unit.contains('i') && self.0 >= *factor).unwrap_or(("B", 1));
-        if self.0.is_multiple_of(factor) {
-            return write!(f, "{}{unit}", self.0 / factor);
-        }
-        // one decimal place without floating-point numbers
-        let tenths = u128::from(self.0) * 10 / u128::from(factor);
-        write!(f, "{}.{}{unit}", tenths / 10, tenths % 10)
-    }
-}
-
-impl FromStr for Size {
-    type Err = String;
-    fn from_str(text: &str) -> Result<Self, String> {
-        let example = "write it with its unit, as in 512B, 300MiB or 2GB";
-        if text.parse::<f64>().is_ok_and(f64::is_finite) {
-            return Err(format!("the size {text:?} has no unit\nhelp: {example}"));
-        }
-        let unit = UNITS.into_iter().find(|(unit, _)| text.ends_with(unit));
-        let read = unit.and_then(|(unit, factor)| Some((text.trim_end_matches(unit).trim().parse::<u64>().ok()?, factor)));
-        let (number, factor) = read.ok_or_else(|| format!("{text:?} is not a size\nhelp: {example}"))?;
-        number.checked_mul(factor).map(Self).ok_or_else(|| format!("the size {text:?} is more than any machine has"))
-    }
+/// Whether there is a comma between a digit and three more. It separates thousands in some languages, and decimals in others.
+fn may_group_digits(text: &str) -> bool {
+    text.as_bytes().windows(5).any(|part| part[1] == b',' && [0, 2, 3, 4].iter().all(|at| part[*at].is_ascii_digit()))
 }
 
 /// Reads and writes a type as text, with a pattern in the schema.
@@ -103,7 +68,6 @@ macro_rules! as_text {
 pub(crate) use as_text;
 
 as_text!(Span, r"^\s*([0-9.]+\s*[a-zµ]+\s*)+$", "A length of time with its unit: 500ms, 20s, 5m, 1h30m");
-as_text!(Size, r"^[0-9]+\s*([KMGT]i|[kMGT])?B$", "A number of bytes with its unit: 512B, 300MiB, 2GB");
 
 /// A percentage: `150%` is one and a half times as much.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -141,10 +105,6 @@ impl Comparable for usize {
 
 impl Comparable for Span {
     const WANTED: &str = "a duration such as 20s";
-}
-
-impl Comparable for Size {
-    const WANTED: &str = "a size such as 300MiB";
 }
 
 /// Limits on a value: `3` for exactly this value, or any of `equals`, `min` and `max`. `min` and `max` are inclusive.
@@ -258,19 +218,13 @@ mod tests {
     }
 
     #[test]
-    fn sizes_are_read_and_shown_with_their_unit() {
-        for (text, bytes, shown) in [
-            ("0B", 0, "0B"),
-            ("512B", 512, "512B"),
-            ("300MiB", 300 << 20, "300MiB"),
-            ("2GB", 2_000_000_000, "1.8GiB"),
-            ("1 KiB", 1024, "1KiB"),
-        ] {
-            assert_eq!(text.parse(), Ok(Size(bytes)), "{text}");
-            assert_eq!(Size(bytes).to_string(), shown);
+    fn a_comma_before_three_digits_may_separate_thousands() {
+        for text in ["1,500ms", "1,000s", "1m 12,345ms"] {
+            let error = text.parse::<Span>().expect_err(text);
+            assert!(error.contains("comma"), "{error}");
         }
-        for text in ["300", "", "MiB", "-1B", "3 bytes", "99999999999TiB", "1.5GiB"] {
-            assert!(text.parse::<Size>().is_err(), "{text}");
+        for (text, ms) in [("1,5s", 1_500), ("1m, 500ms", 60_500)] {
+            assert_eq!(text.parse(), Ok(Span(Duration::from_millis(ms))), "{text}");
         }
     }
 

@@ -202,7 +202,8 @@ fn options(args: &DoArgs) -> anyhow::Result<Options> {
         check_key_algorithm(algorithm)?;
     }
     for file in &args.config_patch {
-        let documents = std::fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+        let documents = crate::sys::input::read_to_string(file, crate::workflow::limits::FILE_SIZE.max as u64)
+            .with_context(|| format!("cannot read {}", file.display()))?;
         kubeadm_overrides.patch(&documents).map_err(|why| anyhow!("{}: {why}", file.display()))?;
     }
     Ok(Options {

@@ -1,0 +1,251 @@
+//! Reads the text files that people hand over: from a file, a pipe or standard input, compressed with gzip or not, in UTF-8 or UTF-16.
+//! Callers get UTF-8 without a byte order mark.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
+use std::path::Path;
+
+use flate2::bufread::MultiGzDecoder;
+
+use super::file::open_regular;
+
+/// Where a shell puts the pipes of `<(command)`. They have a writer; opening any other FIFO could block forever.
+const SHELL_PIPES: [&str; 3] = ["/dev/fd", "/proc/self/fd", "/dev/stdin"];
+
+/// Enough bytes to tell all formats apart.
+const SIGNATURE_LENGTH: u64 = 6;
+
+/// What a file's first bytes say about it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Format {
+    Utf8 { mark_length: usize },
+    Utf16 { mark_length: usize, is_big_endian: bool },
+    Gzip,
+    Unsupported { what: &'static str, advice: &'static str },
+}
+
+impl Format {
+    fn of(start: &[u8]) -> Self {
+        match start {
+            [0x1f, 0x8b, ..] => Self::Gzip,
+            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Unsupported { what: "compressed with zstd", advice: "unpack it with `zstd -d`" },
+            [0xfd, b'7', b'z', b'X', b'Z', ..] => Self::Unsupported { what: "compressed with xz", advice: "unpack it with `xz -d`" },
+            [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A'] => {
+                Self::Unsupported { what: "compressed with bzip2", advice: "unpack it with `bzip2 -d`" }
+            }
+            [b'P', b'K', 3, 4, ..] => Self::Unsupported { what: "a zip archive", advice: "unpack it with `unzip`" },
+            [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Self::Unsupported { what: "in UTF-32", advice: "save it as UTF-8" },
+            [0xef, 0xbb, 0xbf, ..] => Self::Utf8 { mark_length: 3 },
+            [0xff, 0xfe, ..] => Self::Utf16 { mark_length: 2, is_big_endian: false },
+            [0xfe, 0xff, ..] => Self::Utf16 { mark_length: 2, is_big_endian: true },
+            [1..=127, 0, 1..=127, 0, ..] => Self::Utf16 { mark_length: 0, is_big_endian: false },
+            [0, 1..=127, 0, 1..=127, ..] => Self::Utf16 { mark_length: 0, is_big_endian: true },
+            _ => Self::Utf8 { mark_length: 0 },
+        }
+    }
+}
+
+/// Whether a path is `-`, or a pipe that a shell has made. These can be read only once.
+pub fn is_pipe(path: &Path) -> bool {
+    path == Path::new("-") || SHELL_PIPES.iter().any(|folder| path.starts_with(folder))
+}
+
+/// Opens a text for reading. `-` is standard input.
+pub fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
+    if path == Path::new("-") {
+        return decode(io::stdin());
+    }
+    decode(if is_pipe(path) { File::open(path)? } else { open_regular(path)? })
+}
+
+/// Reads a whole text of at most `max_bytes`, counted after it is unpacked.
+///
+/// # Errors
+/// [`ErrorKind::FileTooLarge`] above the limit; [`ErrorKind::InvalidData`] with advice if it is not a text.
+pub fn read_to_string(path: &Path, max_bytes: u64) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    open(path)?.take(max_bytes + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > max_bytes {
+        return Err(io::Error::new(ErrorKind::FileTooLarge, format!("it is larger than {} MiB", max_bytes >> 20)));
+    }
+
+    String::from_utf8(bytes).map_err(|error| {
+        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        let line = valid.split(|byte| *byte == b'\n').count();
+        invalid(format!("line {line} is not UTF-8; save the file as UTF-8"))
+    })
+}
+
+/// Whether lines in UTF-8 can be appended to a file that begins with these bytes.
+pub fn is_plain_utf8(start: impl Read) -> io::Result<bool> {
+    let (format, _) = with_format(start)?;
+    Ok(matches!(format, Format::Utf8 { .. }))
+}
+
+fn decode(reader: impl Read + 'static) -> io::Result<Box<dyn BufRead>> {
+    match with_format(reader)? {
+        (Format::Gzip, compressed) => {
+            let (format, text) = with_format(Gunzipped(MultiGzDecoder::new(compressed)))?;
+            as_utf8(format, text)
+        }
+        (format, text) => as_utf8(format, text),
+    }
+}
+
+/// The format, and a reader that begins at the first byte again.
+fn with_format<R: Read>(mut reader: R) -> io::Result<(Format, impl BufRead + use<R>)> {
+    let mut start = Vec::new();
+    reader.by_ref().take(SIGNATURE_LENGTH).read_to_end(&mut start)?;
+    Ok((Format::of(&start), Cursor::new(start).chain(BufReader::new(reader))))
+}
+
+fn as_utf8(format: Format, mut text: impl BufRead + 'static) -> io::Result<Box<dyn BufRead>> {
+    match format {
+        Format::Utf8 { mark_length } => {
+            text.consume(mark_length);
+            Ok(Box::new(text))
+        }
+        Format::Utf16 { mark_length, is_big_endian } => {
+            text.consume(mark_length);
+            Ok(Box::new(BufReader::new(Utf16Reader { bytes: text, is_big_endian, decoded: Cursor::default() })))
+        }
+        Format::Gzip => Err(invalid("it is compressed twice; unpack it with `gzip -d`".to_owned())),
+        Format::Unsupported { what, advice } => Err(invalid(format!("it is {what}; {advice}"))),
+    }
+}
+
+fn invalid(message: String) -> io::Error {
+    io::Error::new(ErrorKind::InvalidData, message)
+}
+
+/// Says in its errors that they are about the compression.
+struct Gunzipped<R>(MultiGzDecoder<R>);
+
+impl<R: BufRead> Read for Gunzipped<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer).map_err(|error| match error.kind() {
+            ErrorKind::UnexpectedEof | ErrorKind::InvalidInput => {
+                invalid(format!("its gzip data is cut off or damaged ({error}); `zcat` prints the part that can be read"))
+            }
+            _ => error,
+        })
+    }
+}
+
+/// Converts UTF-16 to UTF-8. What is not valid becomes an invalid byte, so that it counts as damage and not as text.
+struct Utf16Reader<R> {
+    bytes: R,
+    is_big_endian: bool,
+    decoded: Cursor<Vec<u8>>,
+}
+
+impl<R: Read> Utf16Reader<R> {
+    const CHUNK_BYTES: u64 = 8 << 10;
+    const INVALID_BYTE: u8 = 0xff;
+
+    fn read_units(&mut self, max_bytes: u64, units: &mut Vec<u16>) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        self.bytes.by_ref().take(max_bytes).read_to_end(&mut bytes)?;
+
+        let from_bytes = if self.is_big_endian { u16::from_be_bytes } else { u16::from_le_bytes };
+        // a single last byte becomes half of a surrogate pair, which is invalid
+        units.extend(bytes.chunks(2).map(|pair| pair.try_into().map_or(0xdc00, from_bytes)));
+        Ok(())
+    }
+
+    fn decode_chunk(&mut self) -> io::Result<Vec<u8>> {
+        let mut units = Vec::new();
+        self.read_units(Self::CHUNK_BYTES, &mut units)?;
+        if matches!(units.last(), Some(0xd800..=0xdbff)) {
+            self.read_units(2, &mut units)?;
+        }
+
+        let mut utf8 = Vec::new();
+        for character in char::decode_utf16(units) {
+            match character {
+                Ok(character) => utf8.extend(character.encode_utf8(&mut [0; 4]).bytes()),
+                Err(_) => utf8.push(Self::INVALID_BYTE),
+            }
+        }
+        Ok(utf8)
+    }
+}
+
+impl<R: Read> Read for Utf16Reader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.decoded.fill_buf()?.is_empty() {
+            self.decoded = Cursor::new(self.decode_chunk()?);
+        }
+        self.decoded.read(buffer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use flate2::Compression;
+    use flate2::write::GzEncoder;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn read(bytes: &[u8]) -> Result<String, String> {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, bytes).expect("written");
+        read_to_string(file.path(), 1 << 20).map_err(|error| error.to_string())
+    }
+
+    fn gzip(bytes: &[u8]) -> Vec<u8> {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(bytes).expect("written");
+        encoder.finish().expect("finished")
+    }
+
+    fn encodings(text: &str) -> Vec<Vec<u8>> {
+        let mut all = Vec::new();
+        for text in [text.to_owned(), format!("\u{feff}{text}")] {
+            all.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
+            all.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
+            all.push(text.into_bytes());
+        }
+        all
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 32, rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_text_is_the_same_in_each_encoding(rest in "\\PC{0,40}", repeats in 0..400_usize) {
+            let text = format!("a: {}", rest.repeat(repeats));
+            for bytes in encodings(&text) {
+                prop_assert_eq!(read(&bytes), Ok(text.clone()));
+                prop_assert_eq!(read(&gzip(&bytes)), Ok(text.clone()));
+            }
+        }
+    }
+
+    #[test]
+    fn a_character_may_lie_across_two_chunks() {
+        let text = format!("ab{}", "x🦀".repeat(5_000));
+        for bytes in encodings(&text) {
+            assert_eq!(read(&bytes), Ok(text.clone()));
+        }
+    }
+
+    #[test]
+    fn what_cannot_be_read_is_named_with_the_fix() {
+        let compressed = gzip(b"version: 2\ntasks: []\n");
+        for (bytes, message) in [
+            (&b"a: 1\nb: caf\xe9\n"[..], "line 2 is not UTF-8; save the file as UTF-8"),
+            (b"\xff\xfea\0b", "line 1 is not UTF-8"),
+            (b"\x28\xb5\x2f\xfd\x04\x58", "it is compressed with zstd; unpack it with `zstd -d`"),
+            (&compressed[..compressed.len() - 10], "its gzip data is cut off or damaged"),
+            (&gzip(&compressed), "it is compressed twice"),
+            (&gzip(&vec![b'a'; 2 << 20]), "it is larger than 1 MiB"),
+        ] {
+            let error = read(bytes).expect_err(message);
+            assert!(error.starts_with(message), "{error}");
+        }
+    }
+}

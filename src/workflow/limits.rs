@@ -1,0 +1,81 @@
+//! The limits of a workflow. Each is far above what people write, and keeps time and memory small for any file. `docs/reference/limits.md`
+//! lists them by the same names.
+
+use super::file::{Place, Problem};
+
+/// A maximum, with the name by which messages and the documentation call it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limit {
+    /// As in the documentation.
+    pub name: &'static str,
+    /// The largest value that is accepted.
+    pub max: usize,
+    counts_bytes: bool,
+}
+
+/// The size of one file, after it is unpacked.
+pub(crate) const FILE_SIZE: Limit = Limit::mebibytes("file size", 10);
+/// The size of a file and its imports, plus the texts that aliases repeat.
+pub(crate) const EXPANDED_SIZE: Limit = Limit::mebibytes("size with aliases and imports", 16);
+/// Keys, texts, lists and maps in a file and its imports, with all aliases expanded.
+pub(crate) const VALUES: Limit = Limit::count("values with aliases and imports", 200_000);
+/// Lists and maps inside each other.
+pub(crate) const DEPTH: Limit = Limit::count("depth of lists and maps", 64);
+/// Repeated imports count each time.
+pub(crate) const IMPORTS: Limit = Limit::count("imports", 1_000);
+/// Imports inside imports.
+pub(crate) const IMPORT_DEPTH: Limit = Limit::count("depth of imports", 16);
+/// Vars that use vars.
+pub(crate) const VAR_DEPTH: Limit = Limit::count("depth of vars", 100);
+/// Combinations of a matrix.
+pub(crate) const CASES: Limit = Limit::count("cases", 10_000);
+/// Each case has a plan of its own with all tasks.
+pub(crate) const PLANNED_TASKS: Limit = Limit::count("cases times tasks", 30_000);
+/// Each case has a copy of the file's values.
+pub(crate) const PLANNED_SIZE: Limit = Limit::mebibytes("cases times size", 64);
+/// The results of all templates in all cases of a file.
+pub(crate) const TEMPLATE_OUTPUT: Limit = Limit::mebibytes("output of all templates", 32);
+/// The order of a run is made before its first case.
+pub const SCHEDULED_CASES: Limit = Limit::count("cases times rounds", 1_000_000);
+
+/// After this many mistakes, the rest of a file is not checked.
+pub(crate) const MAX_PROBLEMS: usize = 100;
+
+impl Limit {
+    const fn count(name: &'static str, max: usize) -> Self {
+        Self { name, max, counts_bytes: false }
+    }
+
+    const fn mebibytes(name: &'static str, max: usize) -> Self {
+        Self { name, max: max << 20, counts_bytes: true }
+    }
+
+    /// As in `16 MiB` or `1000`.
+    fn amount(self) -> String {
+        if self.counts_bytes { format!("{} MiB", self.max >> 20) } else { self.max.to_string() }
+    }
+
+    /// The message for input that is above it.
+    pub fn exceeded(self) -> String {
+        format!("this exceeds the limit {:?} of {}", self.name, self.amount())
+    }
+
+    /// Accepts a value up to the maximum.
+    pub(crate) fn check(self, value: usize, place: Place) -> Result<(), Problem> {
+        if value <= self.max { Ok(()) } else { Err(Problem::at(place, self.exceeded())) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_documentation_has_each_limit_by_its_name() {
+        let page = include_str!("../../docs/reference/limits.md").replace(',', "");
+        let of_files = [FILE_SIZE, EXPANDED_SIZE, VALUES, DEPTH, IMPORTS, IMPORT_DEPTH, VAR_DEPTH];
+        for limit in of_files.into_iter().chain([CASES, PLANNED_TASKS, PLANNED_SIZE, TEMPLATE_OUTPUT, SCHEDULED_CASES]) {
+            assert!(page.contains(&format!("| {} | {} |", limit.name, limit.amount())), "{}", limit.name);
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Numbers of bytes, as people and Kubernetes write them.
+
+use std::fmt;
+use std::str::FromStr;
+
+use super::unit::{Comparable, as_text};
+
+/// A size with its unit: `512B`, `300Mi`, `1.5GiB`, `2GB`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Size(pub u64);
+
+/// Prefixes with powers of two, the larger ones first.
+const BINARY_PREFIXES: [(&str, u64); 4] = [("Ti", 1 << 40), ("Gi", 1 << 30), ("Mi", 1 << 20), ("Ki", 1 << 10)];
+const DECIMAL_PREFIXES: [(&str, u64); 5] = [("T", 1_000_000_000_000), ("G", 1_000_000_000), ("M", 1_000_000), ("K", 1_000), ("k", 1_000)];
+
+/// With more decimal places, the arithmetic could overflow; they would not change a byte.
+const MAX_DECIMAL_PLACES: usize = 15;
+
+/// Why a text is not a size.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SizeError {
+    /// Only a number.
+    #[error("the size {0:?} has no unit\nhelp: write it with its unit, as in 512B, 300Mi or 2GB")]
+    NoUnit(String),
+    /// A comma separates decimals in some languages, and thousands in others.
+    #[error("the size {0:?} has a comma, which can mean two things\nhelp: write it as in 1500Mi or 1.5Gi")]
+    Comma(String),
+    /// `m` is a thousandth in Kubernetes, and `b` a bit.
+    #[error("the size {0:?} has no known unit\nhelp: letter case matters: write it as in 512B, 300Mi, 300MiB or 2GB")]
+    Unit(String),
+    /// No number at the start.
+    #[error("{0:?} is not a size\nhelp: write it with its unit, as in 512B, 300Mi or 2GB")]
+    Number(String),
+    /// More than 64 bits hold.
+    #[error("the size {0:?} is more than any machine has")]
+    TooLarge(String),
+}
+
+impl fmt::Display for Size {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (prefix, factor) = BINARY_PREFIXES.into_iter().find(|(_, factor)| self.0 >= *factor).unwrap_or(("", 1));
+        if self.0.is_multiple_of(factor) {
+            return write!(f, "{}{prefix}B", self.0 / factor);
+        }
+
+        // one decimal place without floating-point numbers
+        let tenths = u128::from(self.0) * 10 / u128::from(factor);
+        write!(f, "{}.{}{prefix}B", tenths / 10, tenths % 10)
+    }
+}
+
+impl FromStr for Size {
+    type Err = SizeError;
+
+    /// A part of a byte is rounded up, as Kubernetes does.
+    fn from_str(text: &str) -> Result<Self, SizeError> {
+        let given = text.to_owned();
+        if text.contains(',') {
+            return Err(SizeError::Comma(given));
+        }
+
+        let text = text.trim().trim_start_matches('+');
+        let unit = text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
+        let Some((numerator, denominator)) = decimal(&text[..text.len() - unit.len()]) else { return Err(SizeError::Number(given)) };
+        if unit.is_empty() {
+            return Err(SizeError::NoUnit(given));
+        }
+        let Some(factor) = factor(unit.trim_start()) else { return Err(SizeError::Unit(given)) };
+
+        let bytes = numerator.checked_mul(factor.into()).map(|product| product.div_ceil(denominator));
+        bytes.and_then(|bytes| u64::try_from(bytes).ok()).map(Self).ok_or(SizeError::TooLarge(given))
+    }
+}
+
+/// `1.25` as the fraction 125/100.
+fn decimal(number: &str) -> Option<(u128, u128)> {
+    let (integer, places) = number.split_once('.').unwrap_or((number, ""));
+    if places.len() > MAX_DECIMAL_PLACES {
+        return None;
+    }
+    Some((format!("{integer}{places}").parse().ok()?, 10_u128.pow(u32::try_from(places.len()).ok()?)))
+}
+
+fn factor(unit: &str) -> Option<u64> {
+    if unit == "B" {
+        return Some(1);
+    }
+    let prefix = unit.strip_suffix('B').unwrap_or(unit);
+    BINARY_PREFIXES.into_iter().chain(DECIMAL_PREFIXES).find(|(known, _)| *known == prefix).map(|(_, factor)| factor)
+}
+
+as_text!(Size, r"^[0-9]*\.?[0-9]+\s*(B|([KMGT]i|[kKMGT])B?)$", "A number of bytes with its unit: 512B, 300Mi, 1.5GiB, 2GB");
+
+impl Comparable for Size {
+    const WANTED: &str = "a size such as 300MiB";
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn sizes_are_read_and_shown_with_their_unit() {
+        for (text, bytes, shown) in [
+            ("0B", 0, "0B"),
+            ("512B", 512, "512B"),
+            ("300MiB", 300 << 20, "300MiB"),
+            ("2GB", 2_000_000_000, "1.8GiB"),
+            ("1 KiB", 1024, "1KiB"),
+            ("100Mi", 100 << 20, "100MiB"),
+            ("1G", 1_000_000_000, "953.6MiB"),
+            ("20000KB", 20_000_000, "19.0MiB"),
+            ("0.5GiB", 512 << 20, "512MiB"),
+            ("0.1Ki", 103, "103B"),
+        ] {
+            assert_eq!(text.parse(), Ok(Size(bytes)), "{text}");
+            assert_eq!(Size(bytes).to_string(), shown);
+        }
+    }
+
+    #[test]
+    fn a_refusal_names_its_cause() {
+        for (text, cause) in [
+            ("300", "has no unit"),
+            ("1,500Mi", "has a comma"),
+            ("100m", "no known unit"),
+            ("100Mb", "no known unit"),
+            ("3 bytes", "no known unit"),
+            ("", "is not a size"),
+            ("MiB", "is not a size"),
+            ("-1B", "is not a size"),
+            ("1.2.3Gi", "is not a size"),
+            ("99999999999TiB", "more than any machine has"),
+        ] {
+            let error = text.parse::<Size>().expect_err(text).to_string();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn a_size_that_is_shown_reads_as_at_most_a_tenth_less(bytes: u64) {
+            let read: Size = Size(bytes).to_string().parse().expect("a size");
+            prop_assert!(read.0 <= bytes && bytes - read.0 <= bytes / 10);
+        }
+
+        #[test]
+        fn kubernetes_units_mean_the_same_as_those_with_b(number in "[0-9]{1,30}(\\.[0-9]{1,20})?", prefix in "[KMGT]i?") {
+            prop_assert_eq!(format!("{number}{prefix}").parse::<Size>().ok(), format!("{number}{prefix}B").parse().ok());
+        }
+    }
+}
