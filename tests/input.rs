@@ -127,6 +127,7 @@ fn a_ledger_and_a_record_give_the_same_report_however_they_are_saved() {
         assert_eq!(project.succeeds("joinder get runs a -o json").stdout, runs);
     }
     assert_eq!(project.succeeds("gzip a/events.jsonl && joinder report a").stderr, summary);
+    assert_eq!(project.succeeds("joinder report a/events.jsonl.gz").stderr, summary);
 }
 
 #[test]
@@ -137,6 +138,24 @@ fn rounds_are_not_appended_to_a_compressed_ledger() {
     let output = project.run("joinder run w.yaml --artifacts b --ledger l.gz");
     assert!(output.code != Some(0) && output.stderr.contains("name a new file"), "{output:?}");
     project.succeeds("gzip --test l.gz");
+}
+
+#[test]
+fn rounds_are_not_appended_to_what_is_no_ledger() {
+    let text = format!("version: 1\n{ECHO}");
+    let project = Project::new(&text);
+
+    let output = project.run("joinder run w.yaml --artifacts a --ledger w.yaml");
+    assert!(output.code != Some(0) && output.stderr.contains("is not a ledger"), "{output:?}");
+    assert_eq!(project.read("w.yaml"), text);
+}
+
+#[test]
+fn a_dry_run_of_a_cluster_checks_its_versions() {
+    for option in ["--kubernetes banana", "--etcd-version latest"] {
+        let output = Project::new("").run(&format!("joinder create cluster --dry-run {option}"));
+        assert!(output.code != Some(0) && output.stderr.contains("write it like"), "{output:?}");
+    }
 }
 
 #[test]
@@ -225,6 +244,7 @@ fn a_file_above_a_limit_is_refused_by_its_name() {
             "cases times tasks",
         ),
         (format!("{}summary: {}\n{ECHO}", matrix_of_10000_cases(), "x".repeat(50_000)), "cases times size"),
+        ("[".repeat(10_000), "depth of lists and maps"),
         (format!("version: 2\nvars:\n{var_chain}  a20000: x\n{ECHO}"), "depth of vars"),
         (format!("version: 2\nmatrix:\n  a:\n{}{ECHO}", lines(90_000, |index| format!("  - {index}"))), "limit \"cases\" of"),
         (format!("version: 2\nvars:\n  half: {}\n{large_templates}{ECHO}", "x".repeat(500_000)), "output of all templates"),

@@ -15,6 +15,7 @@ use super::value::{node_version, path};
 use super::{Ended, Exit, Failure, Signals, case, diag, dry_run, kubeconfig, show};
 use crate::cluster::{Extras, Topology};
 use crate::engine::image::ImageProvider;
+use crate::engine::image::version::{Version, VersionRequest};
 use crate::engine::label::Lifetime;
 use crate::event::{Bus, Event};
 use crate::expect::{Expectations, Invariants, NodesReady};
@@ -115,6 +116,9 @@ pub(super) async fn cluster(args: CreateArgs, called: InvokedAs) -> Ended {
         versions: args.node_version.clone(),
         ..ClusterSpec::default()
     };
+    args.kubernetes.as_deref().map(VersionRequest::parse).transpose()?;
+    args.etcd_version.as_deref().map(Version::etcd).transpose()?;
+
     let mut topology = Topology::of(&spec, args.nodes.name.as_deref())
         .map_err(|problems| Failure(Exit::BadCommandLine, problems.iter().map(|p| format!("error: {p}")).collect::<Vec<_>>().join("\n")))?;
     topology.extras = Extras { compat: args.compat, external_etcd: None, binds: args.volume.clone() };

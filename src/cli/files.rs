@@ -69,6 +69,9 @@ fn matrix_values(each: &Each) -> Vec<(&str, &str)> {
 
 fn check_pair(name: &str, value: &str, each: &Each) -> Result<(), String> {
     let known: BTreeSet<&str> = each.iter().filter_map(|(_, loaded)| loaded.axes.get(name)).flatten().map(String::as_str).collect();
+    if known.is_empty() && value.is_empty() {
+        return Err(format!("--case: {name:?} is not AXIS=VALUE; for several values of one axis, repeat --case"));
+    }
     if known.is_empty() {
         let axes: BTreeSet<&str> = each.iter().flat_map(|(_, loaded)| loaded.axes.keys()).map(String::as_str).collect();
         return Err(format!("--case {name}={value}: no matrix has the axis {name:?}{}", near(name, &axes)));

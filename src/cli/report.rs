@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::{Ended, EnvironmentError, Exit, diag, show};
-use crate::report::{compare, events, issue, merge, rebuild};
+use crate::report::{compare, events, events_file, issue, merge, rebuild};
 use crate::runner::Replay;
 
 pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf], other_dir: Option<&Path>) -> Ended {
@@ -17,6 +17,7 @@ pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf], oth
         }
         return show::document(&merged.table);
     };
+    let dir = run_folder(dir)?;
     if as_issue {
         let (text, doubts) = issue(dir)?;
         doubts.iter().for_each(warn);
@@ -33,4 +34,20 @@ pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf], oth
     let compared = compare(dir, other_dir).map_err(|error| Exit::BadEnvironment.because(error))?;
     compared.doubts.iter().for_each(warn);
     show::write(&format!("{}\n", compared.page.display()))
+}
+
+/// A run is named by its folder, or by the record in it.
+fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
+    if path != Path::new("-") && !path.is_file() {
+        return Ok(path);
+    }
+
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    if events_file(folder).file_name() == path.file_name() {
+        return Ok(folder);
+    }
+    Err(EnvironmentError(format!(
+        "{} is not the folder of a run, into which the report is written; for a ledger, use --rounds",
+        path.display()
+    )))
 }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::fs::{File, OpenOptions};
-use std::io::{self, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -214,6 +214,9 @@ pub(super) struct Ledger(File);
 
 impl Ledger {
     pub(super) fn open(path: &Path) -> io::Result<Self> {
+        if path == Path::new("-") {
+            return Err(io::Error::other("a ledger is a file that runs append to; name one"));
+        }
         replaceable(path)?;
         if let Some(dir) = path.parent() {
             std::fs::create_dir_all(dir)?;
@@ -222,6 +225,9 @@ impl Ledger {
         let file = OpenOptions::new().read(true).append(true).create(true).open(path)?;
         if !input::is_plain_utf8(&file)? {
             return Err(io::Error::other("rounds cannot be appended to a compressed or UTF-16 ledger; name a new file, and merge both"));
+        }
+        if !may_be_ledger(path)? {
+            return Err(io::Error::other("it exists, and is not a ledger; name a ledger or a new file"));
         }
         Ok(Self(file))
     }
@@ -244,6 +250,16 @@ impl Ledger {
         // one write, so that parallel runs do not mix their lines, and a killed run leaves a whole line or none
         self.0.write_all(&bytes)
     }
+}
+
+/// Whether a file is empty, or has the start of a round near its beginning. Its first line may be damaged or incomplete.
+fn may_be_ledger(path: &Path) -> io::Result<bool> {
+    const START: &str = r#"{"format""#;
+    let mut bytes = Vec::new();
+    input::open(path)?.take(1 << 20).read_to_end(&mut bytes)?;
+
+    let text = String::from_utf8_lossy(&bytes);
+    Ok(text.contains(r#""format""#) || START.starts_with(text.trim_matches(['\0', '\n', '\r', ' '])))
 }
 
 /// The result of merging ledgers.

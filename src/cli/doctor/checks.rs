@@ -4,10 +4,10 @@ use serde::Serialize;
 
 use crate::cluster;
 use crate::cluster::node::{CAPABILITIES, STATIC_INSTALL_COMMAND};
-use crate::engine::Engine;
 use crate::engine::docker::Endpoint;
 use crate::engine::image::arch;
 use crate::engine::image::find::{NodeImage, reference};
+use crate::engine::{Engine, label};
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -18,6 +18,10 @@ const MEMORY_PER_NODE: u64 = 850 * MIB;
 /// A node's files are little more than joinder's program, but etcd allocates two write-ahead log segments of 64 MB in advance
 /// (`SegmentSizeBytes` and its file pipeline), and logs and events need space too.
 const DISK_PER_NODE: u64 = 200 * MIB;
+/// A node of kind's image has a copy of the component images, and unpacks them. Stand-ins with two releases took 905 to 1,105 MiB.
+const DISK_PER_NODE_OF_KIND: u64 = 1024 * MIB;
+/// kind's image in the engine.
+const DISK_FOR_PULL: u64 = 1024 * MIB;
 /// A node's systemd, containerd, kubelet and pods used 24; the limit applies to all processes of root together.
 const INOTIFY_INSTANCES_PER_NODE: u64 = 25;
 /// On cgroup v2, containerd opens one more per container (`MemoryEventFD` in containerd/cgroups): 14 on a control-plane node
@@ -314,8 +318,14 @@ fn memory(facts: &Facts) -> Check {
 }
 
 fn disk(facts: &Facts) -> Check {
-    amount(facts.disk, DISK_PER_NODE * facts.nodes, bytes)
-        .fix("joinder gc; docker system prune (see `docker system df` first), or move the engine's data-root")
+    let need = match &facts.image {
+        Some(Ok(NodeImage::Published(_))) => DISK_PER_NODE_OF_KIND * facts.nodes + DISK_FOR_PULL,
+        Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image))) if !image.labels.contains_key(label::IMAGE) => {
+            DISK_PER_NODE_OF_KIND * facts.nodes
+        }
+        _ => DISK_PER_NODE * facts.nodes,
+    };
+    amount(facts.disk, need, bytes).fix("joinder gc; docker system prune (see `docker system df` first), or move the engine's data-root")
 }
 
 fn inotify_instances(facts: &Facts) -> Check {
@@ -394,7 +404,6 @@ mod tests {
     use super::*;
     use crate::engine::Image;
     use crate::engine::api::Host;
-    use crate::engine::label::Labels;
 
     /// A machine that passes all checks.
     fn well() -> Facts {
@@ -422,7 +431,7 @@ mod tests {
             image: Some(Ok(NodeImage::Here(Image {
                 id: "sha256:0".into(),
                 tags: vec!["joinder/node:v1.36.3-etcd3.6.16".into()],
-                labels: Labels::new(),
+                labels: label::of([(label::IMAGE, "node")]),
                 created: 0,
                 arch: String::new(),
             }))),
@@ -503,6 +512,7 @@ mod tests {
             ("memory", Verdict::Fail, Facts { memory: Some(GIB), ..well() }, "fewer nodes"),
             ("memory", Verdict::Warn, Facts { memory: Some(3 * GIB), ..well() }, "fewer nodes"),
             ("disk", Verdict::Fail, Facts { disk: Some(500 * MIB), ..well() }, "prune"),
+            ("disk", Verdict::Fail, Facts { disk: Some(2 * GIB), image: Some(Ok(NodeImage::Tagged(Image::default()))), ..well() }, "prune"),
             ("inotify instances", Verdict::Fail, Facts { inotify_limit: Some(16), ..well() }, "sysctl -w fs.inotify.max_user_instances="),
             ("inotify watches", Verdict::Fail, Facts { inotify_watches: Some(16), ..well() }, "sysctl -w fs.inotify.max_user_watches="),
             ("open files", Verdict::Fail, Facts { files_left: Some(100), ..well() }, "sysctl -w fs.file-max="),

@@ -193,7 +193,12 @@ pub(super) async fn version_of_minor(minor: MinorVersion) -> Result<Version, Ima
         Ok(version) => version,
         Err(why) => version_at(&format!("release/latest-{minor}")).await.map_err(|_| ImageError::Source { what: stable, why })?,
     };
-    Version::kubernetes(&version)
+
+    let version = Version::kubernetes(&version)?;
+    if version.minor_version() != minor {
+        return Err(ImageError::Source { what: format!("the label of {minor}"), why: format!("it names {}", version.tagged()) });
+    }
+    Ok(version)
 }
 
 /// Async version of [`version_of_label`].

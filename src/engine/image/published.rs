@@ -64,7 +64,7 @@ impl Published {
                 continue;
             }
             let place = format!("{file}:{number}");
-            if !name.chars().all(|c| c.is_ascii_alphanumeric() || "._-/:@[]".contains(c)) {
+            if !is_image_name(name) {
                 return Err(ImageError::List { place, why: "this is not the name of an image".to_owned() });
             }
 
@@ -108,6 +108,11 @@ impl Published {
     pub(super) fn etcd_image(&self, version: &Version) -> String {
         format!("{}:{}", self.etcd_repository, version.tagged())
     }
+}
+
+fn is_image_name(text: &str) -> bool {
+    let has_only_known_characters = text.chars().all(|c| c.is_ascii_alphanumeric() || "._-/:@[]".contains(c));
+    has_only_known_characters && !text.contains("://") && !text.starts_with([':', '@', '/', '-'])
 }
 
 pub(super) fn without_digest(name: &str) -> &str {
@@ -163,6 +168,8 @@ mod tests {
             ("kindest/node:v1.36", "list:1: the tag of kindest/node:v1.36 is not a version of Kubernetes"),
             ("m/etcd:v3.6.8", "list:1: etcd's repository has no tag: write m/etcd"),
             ("- kindest/node:v1.36.4", "list:1: this is not the name of an image"),
+            ("https://m/node:v1.36.4", "list:1: this is not the name of an image"),
+            (":v1.36.4", "list:1: this is not the name of an image"),
             ("# nothing\nm/etcd", "list: it names no node image"),
         ] {
             let error = Published::parse(text, "list").expect_err(text).to_string();

@@ -1,6 +1,7 @@
 //! Advice for mistakes whose cause YAML's own messages do not name.
 
 use super::{Place, Problem};
+use crate::workflow::limits::DEPTH;
 
 /// Characters that look like a space or like nothing, and that YAML takes for a part of a word. They come with text from web pages and chats.
 const FALSE_SPACES: [(char, &str); 5] = [
@@ -13,6 +14,11 @@ const FALSE_SPACES: [(char, &str); 5] = [
 
 /// The parser's error, with advice in plain words.
 pub(super) fn syntax_error(message: &str, place: Place, text: &str) -> Problem {
+    // the parser looks ahead, and may reach its own limit first
+    if message.contains("recursion limit") {
+        return Problem::at(place, DEPTH.exceeded());
+    }
+
     let problem = Problem::at(place, message);
     let help = if text.trim_start().starts_with("```") || text[place.start..].starts_with("```") {
         "remove the lines with ```: they belong to the Markdown that this was copied from"
