@@ -257,7 +257,8 @@ async fn init_waits_until_the_controller_manager_signs_tokens() {
         let (result, events) = done(&rig, Action::KubeadmInit, Options { wait: Duration::from_mins(5), ..options() }).await;
 
         result.expect("it works");
-        assert_eq!(began.elapsed() < Duration::from_mins(1), is_signed);
+        // the wait gives up one interval before its minute is over
+        assert_eq!(began.elapsed() < Duration::from_secs(50), is_signed);
         assert_eq!(notes(&events).contains("has signed none"), !is_signed, "{}", notes(&events));
     }
 }
