@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt;
 use joinder::engine::api::{Result, Subnet, only_file};
 use joinder::engine::deadline::Deadline;
 use joinder::engine::label::Labels;
 use joinder::engine::{Archive, ContainerSpec, Fault, NetworkSpec, Runtime};
 use tokio::time::sleep;
 
-use crate::support::engine::{FakeEngine, Way, When};
+use crate::support::engine::{FakeEngine, Prints, Way, When};
 
 fn engine() -> FakeEngine {
     let engine = FakeEngine::new(Arc::new(()));
@@ -77,4 +78,20 @@ async fn a_call_can_fail_in_three_ways() {
     assert_eq!(engine.holds(&[]), ["container d", "volume d-0"]);
     sleep(Duration::from_mins(2)).await;
     assert!(engine.holds(&[]).contains(&"container c".to_owned()), "executed after its caller had gone");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_published_image_is_pulled_and_its_containers_run_the_program() {
+    let engine = FakeEngine::new(Arc::new(Prints("hello")));
+    let refused = engine.pull("node", &mut |_| {}).await.expect_err("it is not published");
+    assert_eq!(refused.fault, Fault::NotFound);
+
+    engine.publish("node", []);
+    engine.pull("node", &mut |_| {}).await.expect("pulled");
+    engine.create(&ContainerSpec { name: "a".into(), image: "node".into(), ..ContainerSpec::default() }).await.expect("created");
+    engine.start("a").await.expect("started");
+
+    let mut exec = engine.exec("a", &[]).await.expect("it runs");
+    let (_, output) = exec.output.next().await.expect("output").expect("readable");
+    assert_eq!(&output[..], b"hello");
 }

@@ -10,7 +10,7 @@ use crate::sys::wait::{Attempt, Patience, WaitError, wait};
 const LIMIT: Duration = Duration::from_secs(30);
 
 const CLUSTER_INFO: &str = "/api/v1/namespaces/kube-public/configmaps/cluster-info";
-/// The start of a signature's key in that ConfigMap.
+/// The start of a signature's key in that `ConfigMap`.
 const SIGNATURE_KEY: &str = "jws-kubeconfig-";
 const SIGNATURE_TIMEOUT: Duration = Duration::from_mins(1);
 

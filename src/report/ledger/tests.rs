@@ -1,4 +1,3 @@
-
 use super::super::script::{Script, run_of};
 use super::*;
 

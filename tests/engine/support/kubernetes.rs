@@ -32,12 +32,11 @@ pub(super) struct Kubernetes {
 }
 
 impl Kubernetes {
-    /// `kubeadm init` made it on this node.
-    pub(super) fn found(node: &str, address: Option<Ipv4Addr>) -> Self {
-        let mut this = Self::default();
-        this.add(node, address, false);
-        this.start(node);
-        this
+    /// `kubeadm init` makes it on this node. Pods that a test has declared not Ready stay so.
+    pub(super) fn found(&mut self, node: &str, address: Option<Ipv4Addr>) {
+        *self = Self { unready: std::mem::take(&mut self.unready), ..Self::default() };
+        self.add(node, address, false);
+        self.start(node);
     }
 
     /// Adds a learner; etcd has one slot for them.

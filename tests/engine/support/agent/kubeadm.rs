@@ -7,7 +7,6 @@ use joinder::sys::clock::Stamp;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::super::kubernetes::Kubernetes;
 use super::One;
 
 /// How kubeadm behaves on a node.
@@ -92,7 +91,7 @@ impl One {
         if let Some(code) = self.misbehave(script).await {
             return code;
         }
-        self.nodes.cluster(&self.node, |k| *k = Kubernetes::found(&self.node, self.address));
+        self.nodes.cluster(&self.node, |k| k.found(&self.node, self.address));
         self.line("[wait-control-plane] Waiting for the kubelet to boot up the control plane").await;
         if script == Some(&Script::NoApi) {
             return 0;
