@@ -282,3 +282,34 @@ fn checking_ends_after_a_hundred_mistakes() {
     let tasks = lines(2_000, |index| format!("- {{name: t{index}, cmd: echo, arg: [x]}}"));
     Project::new(format!("version: 2\ntasks:\n{tasks}")).lint_refuses_with("after 100 mistakes, the rest is not checked");
 }
+
+#[test]
+fn a_ledger_or_record_that_another_program_has_changed_is_refused_with_the_cause() {
+    let project = Project::new(format!("version: 1\n{ECHO}"));
+    project.succeeds("joinder run w.yaml --artifacts a --ledger l");
+
+    for (file, command) in [("l", "joinder report --rounds l"), ("a/events.jsonl", "joinder report a")] {
+        let text = project.read(file);
+        let objects: Vec<serde_json::Value> = text.lines().map(|line| serde_json::from_str(line).expect("JSON")).collect();
+        for (changed, cause) in [
+            (serde_json::to_string_pretty(&objects).expect("JSON"), "line 1: it begins a JSON array"),
+            (serde_json::to_string_pretty(&objects[0]).expect("JSON"), "line 1: its object continues on the next line"),
+            (text.replace(r#""round":1"#, r#""round":"1""#).replace(r#"{"seq":"#, r#"{"seq":-"#), "line 1: invalid"),
+        ] {
+            project.write(file, changed);
+            let output = project.run(command);
+            assert!(output.code != Some(0) && output.stderr.contains(cause), "{command}: {cause}: {output:?}");
+        }
+    }
+}
+
+#[test]
+fn a_folder_is_searched_for_compressed_workflows_too() {
+    let text = format!("version: 2\n{ECHO}");
+    let project = Project::new(&text);
+    project.write("all/a.yaml.gz", gzip(text.as_bytes()));
+    project.write("all/B.YAML", &text);
+
+    let output = project.succeeds("joinder lint all").stdout;
+    assert!(output.contains("a.yaml.gz") && output.contains("B.YAML"), "{output}");
+}

@@ -108,7 +108,7 @@ fn files(path: &Path, problems: &mut Vec<String>) -> Vec<PathBuf> {
                         if !entry.file_name().to_string_lossy().starts_with('.') {
                             open.push(path);
                         }
-                    } else if path.extension().is_some_and(|e| e == "yaml" || e == "yml") {
+                    } else if is_workflow_name(&entry.file_name().to_string_lossy()) {
                         found.push(path);
                     }
                 }
@@ -120,4 +120,10 @@ fn files(path: &Path, problems: &mut Vec<String>) -> Vec<PathBuf> {
     }
     found.sort();
     found
+}
+
+fn is_workflow_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let unpacked = Path::new(name.strip_suffix(".gz").unwrap_or(&name));
+    unpacked.extension().is_some_and(|extension| extension == "yaml" || extension == "yml")
 }

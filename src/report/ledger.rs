@@ -2,7 +2,7 @@
 //!
 //! A ledger may come from other versions of joinder and may be merged by hand, so its lines are not trusted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
@@ -13,9 +13,10 @@ use std::time::Duration;
 use jiff::{Timestamp, Unit};
 use serde::{Deserialize, Serialize};
 
+use super::json_lines::{Line, describe_error, read_line};
 use super::markdown::markdown;
-use super::rebuild::line;
 use super::rounds::{Outcome, Tally};
+use super::skipped_lines::{SkipReason, SkippedLines};
 use super::tone::shorten;
 use super::workflow_name::{RoundsWorkflow, ambiguous_names, path_name, short_name};
 use crate::event::{Case, INVARIANTS, State, Task, UsedImage, Verdict, Work};
@@ -29,8 +30,6 @@ const FORMAT: u32 = 1;
 /// Maximum length of a reason: enough for the whole errors of many kubeadm commands.
 const REASON: usize = 64_000;
 
-const INVALID: &str = "not a valid round";
-const NEWER_FORMAT: &str = "newer format; use the joinder version that wrote them";
 const WHAT_A_LEDGER_IS: &str = "name a file rounds.jsonl, which `joinder qualify` and `joinder run --repeat` write";
 
 /// A round of a case. The keys are described in `docs/reference/ledgers.md`.
@@ -170,9 +169,9 @@ impl Entry {
     }
 
     /// Adds the failures of another line for this round, so that the order of ledgers cannot hide one. Returns why that line is skipped.
-    fn add_copy(&mut self, mut copy: Self) -> &'static str {
+    fn add_copy(&mut self, mut copy: Self) -> SkipReason {
         if (self.outcome, &self.reasons, &self.known) == (copy.outcome, &copy.reasons, &copy.known) {
-            return "round already counted";
+            return SkipReason::Repeated;
         }
         if copy.outcome > self.outcome {
             std::mem::swap(self, &mut copy);
@@ -181,7 +180,7 @@ impl Entry {
             self.reasons.append(&mut copy.reasons);
         }
         self.known.append(&mut copy.known);
-        "round already counted with another result; the worse one counts"
+        SkipReason::Contradicted
     }
 
     /// The reasons to list below the table for this outcome. Known bugs are listed for `Passed`, however the round ended.
@@ -310,46 +309,38 @@ pub(super) fn read(files: &[PathBuf]) -> io::Result<Rounds> {
     let (mut rounds, mut places) = (Rounds::default(), BTreeMap::new());
     for path in files {
         refuse_folder(path)?;
-        let mut skipped: BTreeMap<&str, BTreeSet<usize>> = BTreeMap::new();
-        let (mut number, mut is_empty, mut has_round) = (0, true, false);
+        let mut skipped = SkippedLines::default();
+        let (mut number, mut has_round) = (0, false);
         let failed = |e: io::Error| io::Error::new(e.kind(), format!("cannot read {}: {e}", path.display()));
         let mut reader = input::open(path).map_err(failed)?;
-        while let Some((bytes, whole)) = line(&mut reader).map_err(failed)? {
+        while let Some(Line { bytes, is_complete }) = read_line(&mut reader).map_err(failed)? {
             number += 1;
             for part in parts(&bytes) {
-                is_empty = false;
-                let why = match parse(part, whole) {
+                match parse(part, is_complete) {
                     Ok(round) => {
                         has_round = true;
                         let identity = (round.run.clone(), round.row(), round.file.clone(), round.round, round.index);
                         let place = *places.entry(identity).or_insert(rounds.all.len());
-                        let Some(counted) = rounds.all.get_mut(place) else {
-                            rounds.all.push(round);
-                            continue;
-                        };
-                        counted.add_copy(round)
+                        match rounds.all.get_mut(place) {
+                            Some(counted) => skipped.add(number, counted.add_copy(round)),
+                            None => rounds.all.push(round),
+                        }
                     }
-                    Err(why) => {
+                    Err(reason) => {
                         rounds.is_incomplete = true;
-                        why
+                        skipped.add(number, reason);
                     }
-                };
-                skipped.entry(why).or_default().insert(number);
+                }
             }
         }
-        if is_empty {
+
+        if !has_round && skipped.is_empty() {
             rounds.is_incomplete = true;
             rounds.doubts.push(format!("{} is empty", path.display()));
-        }
-        if !has_round && skipped.contains_key(INVALID) && !skipped.contains_key(NEWER_FORMAT) {
-            rounds.doubts.push(format!("{} is not a ledger: none of its lines is a round; {WHAT_A_LEDGER_IS}", path.display()));
-            continue;
-        }
-        for (why, lines) in skipped {
-            rounds.doubts.extend(lines.first().map(|first| match lines.len() {
-                1 => format!("{}: line {first} skipped: {why}", path.display()),
-                n => format!("{}: {n} lines skipped, of which the first is line {first}: {why}", path.display()),
-            }));
+        } else if !has_round && let Some(cause) = skipped.why_not_a_ledger() {
+            rounds.doubts.push(format!("{} is not a ledger: none of its lines is a round ({cause}); {WHAT_A_LEDGER_IS}", path.display()));
+        } else {
+            rounds.doubts.extend(skipped.warnings(path));
         }
     }
 
@@ -395,13 +386,16 @@ fn parts(line: &[u8]) -> Vec<&[u8]> {
     parts
 }
 
-/// A round, or why it is skipped. `whole`: its line has an end.
-fn parse(bytes: &[u8], whole: bool) -> Result<Entry, &'static str> {
+/// `is_complete`: its line has an end.
+fn parse(bytes: &[u8], is_complete: bool) -> Result<Entry, SkipReason> {
     if serde_json::from_slice::<Head>(bytes).is_ok_and(|head| head.format > FORMAT) {
-        return Err(NEWER_FORMAT);
+        return Err(SkipReason::NewerFormat);
     }
-    let invalid = if whole { INVALID } else { "the last line is incomplete" };
-    let mut round: Entry = serde_json::from_slice(bytes).map_err(|_| invalid)?;
+    let mut round: Entry = match serde_json::from_slice(bytes) {
+        Ok(round) => round,
+        Err(error) if !is_complete && !error.is_data() => return Err(SkipReason::Incomplete),
+        Err(error) => return Err(SkipReason::Invalid { cause: describe_error(bytes, &error) }),
+    };
     if round.outcome == Outcome::Failed && round.reasons.is_empty() {
         round.reasons.push(Reason { check: "unknown".into(), saw: "the ledger has no reason".into() });
     }

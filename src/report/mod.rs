@@ -12,6 +12,7 @@ mod frame;
 mod github;
 mod gitlab;
 mod issue;
+mod json_lines;
 mod jsonl;
 mod junit;
 mod kinder;
@@ -30,6 +31,7 @@ mod rounds;
 mod screen;
 #[cfg(test)]
 mod script;
+mod skipped_lines;
 mod slow;
 mod summary;
 mod tone;

@@ -1,21 +1,19 @@
 //! `joinder report`: recreates all output from `events.jsonl`, which may be incomplete, damaged, malicious, or from another version.
 
-use std::io::{self, BufRead, Read};
+use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use serde::Deserialize;
 use thiserror::Error;
 
 use super::files::{Drawn, of_case, of_run};
+use super::json_lines::{Line, describe_error, read_line};
 use super::page;
 use super::summary;
 use crate::event::{Entry, Event, FORMAT, OLDEST_FORMAT, State};
 use crate::sys::clock::Stamp;
 use crate::sys::file::write_atomic;
 use crate::sys::input;
-
-/// joinder never writes longer lines.
-const LONGEST: u64 = 64 << 20;
 
 /// The result.
 #[derive(Debug)]
@@ -37,9 +35,9 @@ pub enum RebuildError {
     /// The events have another version's format; with the version that wrote it, in brackets.
     #[error("{path} has format {1}, but this joinder reads formats {OLDEST_FORMAT} to {FORMAT}; use the version that wrote it{2}", path = .0.display())]
     Format(PathBuf, u32, String),
-    /// The file contains no event.
-    #[error("{path} contains no readable event", path = .0.display())]
-    Empty(PathBuf),
+    /// The file contains no event; with the reason.
+    #[error("{path} contains no readable event: {1}", path = .0.display())]
+    Empty(PathBuf, String),
     /// The file contains no case.
     #[error("{path} contains no case that started, so there is nothing to show; any report page next to it is from another run", path = .0.display())]
     NoCase(PathBuf),
@@ -107,6 +105,8 @@ pub struct Doubts {
     last: Stamp,
     unknown: usize,
     damaged: usize,
+    /// Which is the first damaged line, and what is wrong with it.
+    first_damage: Option<String>,
     torn: bool,
     /// Missing sequence numbers.
     missing: usize,
@@ -127,7 +127,7 @@ impl Doubts {
         };
         let words = [
             count(unknown, "is of a kind", "are of kinds", "that this version does not know; skipped"),
-            count(damaged, "is", "are", "damaged; skipped"),
+            count(damaged, "is", "are", &format!("damaged; skipped ({})", self.first_damage.as_deref().unwrap_or_default())),
             count(missing, "is", "are", "missing; the report is incomplete"),
             count(astray, "is", "are", "repeated or out of order; the report may be wrong"),
             torn.then(|| "the last line is incomplete: the run was killed, or is still going".into()),
@@ -158,7 +158,10 @@ pub(super) fn unmasked_events(dir: &Path, mut apply: impl FnMut(Entry)) -> Resul
     let mut reader = input::open(&path).map_err(failed)?;
     let (mut unknown, mut damaged, mut missing, mut astray, mut torn) = (0, 0, 0_usize, 0, false);
     let (mut highest, mut last) = (0, None);
-    while let Some((bytes, whole)) = line(&mut reader).map_err(failed)? {
+    let mut first_damage = None;
+    let mut line_number = 0;
+    while let Some(Line { bytes, is_complete }) = read_line(&mut reader).map_err(failed)? {
+        line_number += 1;
         if last.is_none()
             && let Ok(head) = serde_json::from_slice::<Head>(&bytes)
             && !(OLDEST_FORMAT..=FORMAT).contains(&head.format)
@@ -182,27 +185,26 @@ pub(super) fn unmasked_events(dir: &Path, mut apply: impl FnMut(Entry)) -> Resul
                 apply(told);
             }
             Err(_) if bytes.trim_ascii().is_empty() => {}
-            Err(_) if !whole => torn = true,
+            Err(e) if !is_complete && (last.is_some() || e.is_eof()) => torn = true,
             // serde's text for an unknown variant
             Err(e) if e.to_string().starts_with("unknown variant") => unknown += 1,
-            Err(_) => damaged += 1,
+            Err(e) => {
+                damaged += 1;
+                first_damage.get_or_insert_with(|| format!("line {line_number}: {}", describe_error(&bytes, &e)));
+            }
         }
     }
-    let last = last.ok_or(RebuildError::Empty(path))?;
-    Ok(Doubts { last, unknown, damaged, torn, missing, astray })
-}
 
-/// The next line, and whether it ends with a line feed. Of a line that is too long, only the start, which is not a valid event.
-pub(super) fn line(reader: &mut impl BufRead) -> io::Result<Option<(Vec<u8>, bool)>> {
-    let mut bytes = Vec::new();
-    if reader.by_ref().take(LONGEST).read_until(b'\n', &mut bytes)? == 0 {
-        return Ok(None);
-    }
-    let mut whole = bytes.ends_with(b"\n");
-    if !whole && bytes.len() as u64 == LONGEST {
-        whole = reader.skip_until(b'\n')? > 0;
-    }
-    Ok(Some((bytes, whole)))
+    let Some(last) = last else {
+        let cause = match first_damage {
+            Some(damage) => damage,
+            None if unknown > 0 => "this version knows none of their kinds".to_owned(),
+            None if torn => "its only line is incomplete".to_owned(),
+            None => "it is empty".to_owned(),
+        };
+        return Err(RebuildError::Empty(path, cause));
+    };
+    Ok(Doubts { last, unknown, damaged, first_damage, torn, missing, astray })
 }
 
 #[cfg(test)]
@@ -330,5 +332,23 @@ mod tests {
         let (dir, rebuilt) = of(&lines(&Script::matrix()).join("\n").replace("03-case", "../03-case"));
         assert!(matches!(rebuilt, Err(RebuildError::Folder { .. })));
         assert_eq!(names(dir.path()), ["01-case", "02-case", "events.jsonl"], "a thousand rounds do not fit into memory");
+    }
+
+    #[test]
+    fn events_are_read_as_they_were_written_whatever_their_texts() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let recorded = lines(&Script::failing()).join("\n") + "\n";
+        let task = r#""name":"join""#;
+        assert!(recorded.contains(task));
+
+        crate::sys::arbitrary::check_texts(50, |text| {
+            let written = recorded.replace(task, &format!(r#""name":{}"#, serde_json::Value::from(text)));
+            fs::write(dir.path().join("events.jsonl"), &written).expect("written");
+
+            let mut read = String::new();
+            let doubts = unmasked_events(dir.path(), |entry| read += &(serde_json::to_string(&entry).expect("JSON") + "\n"));
+            assert_eq!(doubts.expect("read").words(true), [""; 0]);
+            assert_eq!(read, written);
+        });
     }
 }

@@ -1,4 +1,4 @@
-//! Property tests with texts that mean something to a shell, a terminal, Markdown or GitHub.
+//! Seeded property tests, also with texts that mean something to a shell, a terminal, Markdown or GitHub.
 
 use proptest::prelude::{Strategy, any, prop_oneof};
 use proptest::test_runner::{Config, RngSeed, TestRunner};
@@ -10,14 +10,20 @@ const FRAGMENTS: &str = " ,    ,\t,\n,\n\n,\r,a,1,1. ,1) ,- ,+ ,---,=,# ,> ,',\"
                          <!--,[a](b),[ ],{a},?,@a,https://a.example/b,www.a.example,),::,::error::,##[,#,[,%0A,%,\x1b,\x1b[,\x1b[31m,\
                          \x1b[2J,\u{85},\u{a0},\u{200d},\u{202e},\u{2028},👩,東";
 
-/// Checks a property, which panics if it does not hold, with this many texts. They are the same in each run.
-pub(crate) fn check_texts(cases: u32, property: impl Fn(&str)) {
+/// For `proptest!`: the cases are the same in each run.
+pub(crate) fn seeded() -> Config {
+    Config { rng_seed: RngSeed::Fixed(SEED), failure_persistence: None, ..Config::default() }
+}
+
+pub(crate) fn texts() -> impl Strategy<Value = String> {
     let fragment = proptest::sample::select(FRAGMENTS.split(',').collect::<Vec<_>>()).prop_map(str::to_owned);
     let piece = prop_oneof![5 => fragment, 1 => any::<char>().prop_map(String::from)];
-    let texts = proptest::collection::vec(piece, 0..8).prop_map(|pieces| pieces.concat());
+    proptest::collection::vec(piece, 0..8).prop_map(|pieces| pieces.concat())
+}
 
-    let config = Config { cases, rng_seed: RngSeed::Fixed(SEED), failure_persistence: None, ..Config::default() };
-    let result = TestRunner::new(config).run(&texts, |text| {
+/// Checks a property, which panics if it does not hold, with this many texts.
+pub(crate) fn check_texts(cases: u32, property: impl Fn(&str)) {
+    let result = TestRunner::new(Config { cases, ..seeded() }).run(&texts(), |text| {
         property(&text);
         Ok(())
     });

@@ -100,12 +100,13 @@ fn a_warning_says_where_a_ledger_is_damaged() {
     let whole = std::fs::read_to_string(&path).expect("text");
     for (text, wanted) in [
         ("\n".to_owned(), " is empty"),
-        (format!("{whole}{0}{0}\n", &whole[..50]), ": line 11 skipped: not a valid round"),
-        (format!("\nx\n{whole}x\n"), ": 2 lines skipped, of which the first is line 2: not a valid round"),
+        (format!("{whole}{0}{0}\n", &whole[..50]), ": line 11 skipped: not a valid round: "),
+        (format!("\nx\n{whole}x\n"), ": 2 lines skipped, of which the first is line 2: not a valid round: expected value"),
     ] {
         std::fs::write(&path, text).expect("written");
         let rounds = read(std::slice::from_ref(&path)).expect("read");
-        assert_eq!((rounds.doubts, rounds.is_incomplete), (vec![format!("{}{wanted}", path.display())], true));
+        assert!(matches!(&rounds.doubts[..], [doubt] if doubt.starts_with(&format!("{}{wanted}", path.display()))), "{rounds:?}");
+        assert!(rounds.is_incomplete);
     }
 }
 
@@ -147,4 +148,22 @@ fn a_line_that_cannot_be_used_costs_no_other() {
     Ledger::open(&path).expect("opened").append(&run, &run.done[0]).expect("appended");
     let last = std::fs::read_to_string(&path).expect("text").lines().last().map(serde_json::from_str::<Entry>);
     assert!(last.is_some_and(|last| last.is_ok()));
+}
+
+#[test]
+fn a_round_is_read_as_it_was_written_whatever_its_texts() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = dir.path().join("rounds.jsonl");
+
+    crate::sys::arbitrary::check_texts(200, |text| {
+        let mut run = run_of(&Script::passing());
+        run.done[0].choice = vec![("axis".to_owned(), format!(r#"{text}{{"format":1}}"#))];
+        std::fs::write(&path, "").expect("emptied");
+        Ledger::open(&path).expect("opened").append(&run, &run.done[0]).expect("appended");
+
+        let rounds = read(std::slice::from_ref(&path)).expect("read");
+        assert_eq!(rounds.doubts, [""; 0]);
+        let written = std::fs::read_to_string(&path).expect("text");
+        assert_eq!(serde_json::to_string(&rounds.all[0]).expect("JSON") + "\n", written);
+    });
 }
