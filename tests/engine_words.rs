@@ -228,7 +228,7 @@ fn an_image_that_is_not_there_is_exit_4_with_the_command_that_builds_it() {
         ),
         (
             &["create", "cluster", "--image", "none:1"],
-            "no image \"none:1\" in the container engine, and it cannot be pulled: page not found\nhint: check the name; if the registry needs a login, run `docker pull none:1` first; or build an image: joinder build node-image",
+            "no image \"none:1\" in the container engine, and it cannot be pulled: page not found\nhint: check the name; if the registry needs a login, run `docker login` for it; or build an image: joinder build node-image",
         ),
     ] {
         let output = engine.joinder(args);

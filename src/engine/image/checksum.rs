@@ -59,7 +59,7 @@ pub(super) struct Sum {
 impl Sum {
     /// Reads the text of `from`: the digest, optionally followed by the file's name.
     pub(super) fn read(kind: Kind, from: &str, text: &str) -> Result<Self, String> {
-        let digest = text.split_whitespace().next().unwrap_or_default().to_ascii_lowercase();
+        let digest = text.trim_start_matches('\u{feff}').split_whitespace().next().unwrap_or_default().to_ascii_lowercase();
         let length = kind.hash().output_size() * 2;
         if digest.len() == length && digest.bytes().all(|b| b.is_ascii_hexdigit()) {
             return Ok(Self { kind, digest, from: from.to_owned() });
@@ -97,7 +97,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("kubeadm");
         std::fs::write(&path, "abc").expect("written");
-        let sum = Sum::read(Kind::Sha256, "kubeadm.sha256", &format!("{}  kubeadm\n", ABC.to_uppercase())).expect("a sum");
+        let sum = Sum::read(Kind::Sha256, "kubeadm.sha256", &format!("\u{feff}{}  kubeadm\r\n", ABC.to_uppercase())).expect("a sum");
         sum.check("kubeadm", &Kind::Sha256.of(&path).expect("read")).expect("the same");
         std::fs::write(&path, "abd").expect("written");
         let told = sum.check("kubeadm", &Kind::Sha256.of(&path).expect("read")).expect_err("another");

@@ -10,7 +10,6 @@ use super::pull::{self, existing};
 use super::version::{Version, VersionRequest};
 use crate::engine::label::{CREATED, ETCD, IMAGE, KUBERNETES};
 use crate::engine::{Image, Runtime};
-use crate::sys::shell::quoted;
 use crate::sys::stop::Stop;
 
 /// The source of a cluster's node image.
@@ -157,7 +156,7 @@ pub async fn named(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Say<'_>
     Err(ImageError::Missing {
         what: format!("image {name:?}"),
         why: Some(format!("it cannot be pulled: {why}")),
-        hint: format!("check the name; if the registry needs a login, run `docker pull {}` first; or {alternative}", quoted(name)),
+        hint: format!("check the name; if the registry needs a login, run `docker login` for it; or {alternative}"),
     })
 }
 
