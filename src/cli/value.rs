@@ -5,6 +5,7 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use crate::workflow::limits::ROUNDS;
 use crate::workflow::{NodeVersion, Selector, Span};
 
 /// `2/6`: the second of six parts of all cases.
@@ -39,10 +40,9 @@ impl fmt::Display for Partition {
     }
 }
 
-/// Number of rounds, up to 10000: each is planned before the first one runs.
 pub(super) fn rounds(text: &str) -> Result<NonZeroU32, String> {
-    let number = text.parse().ok().filter(|n: &NonZeroU32| n.get() <= 10_000);
-    number.ok_or_else(|| "write a number of rounds, from 1 to 10000".into())
+    let number = text.parse().ok().filter(|n: &NonZeroU32| n.get() as usize <= ROUNDS.max);
+    number.ok_or_else(|| format!("write a number of rounds, from 1 to {}", ROUNDS.max))
 }
 
 /// What time limits are multiplied with. etcd's election timeout has a maximum of 50 s.

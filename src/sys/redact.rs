@@ -340,4 +340,17 @@ mod tests {
             assert_eq!(lines.apply(line), want);
         }
     }
+
+    proptest::proptest! {
+        #![proptest_config(crate::sys::arbitrary::seeded())]
+
+        #[test]
+        fn a_secret_is_removed_wherever_its_line_is_cut(around in crate::sys::arbitrary::texts(), cut in 0..TOKEN.len()) {
+            let redactor = Redactor::new([TOKEN.to_owned()]);
+            let mut lines = redactor.lines();
+            let first = lines.piece(&format!("{around}{}", &TOKEN[..cut]), true);
+            let second = lines.piece(&format!("{}{around}", &TOKEN[cut..]), false);
+            assert!(!(first + &second).contains(TOKEN));
+        }
+    }
 }

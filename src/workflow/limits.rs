@@ -33,8 +33,14 @@ pub(crate) const CASES: Limit = Limit::count("cases", 10_000);
 pub(crate) const PLANNED_TASKS: Limit = Limit::count("cases times tasks", 30_000);
 /// Each case has a copy of the file's values.
 pub(crate) const PLANNED_SIZE: Limit = Limit::mebibytes("cases times size", 64);
+/// The result of one template. A script has a few thousand bytes.
+pub(crate) const ONE_TEMPLATE_OUTPUT: Limit = Limit::mebibytes("output of a template", 1);
+/// Parentheses, and branches of one `if`: the engine recurses for each, and could overflow its stack.
+pub(crate) const TEMPLATE_DEPTH: Limit = Limit::count("depth of a template", 100);
 /// The results of all templates in all cases of a file.
 pub(crate) const TEMPLATE_OUTPUT: Limit = Limit::mebibytes("output of all templates", 32);
+/// `--repeat`.
+pub(crate) const ROUNDS: Limit = Limit::count("rounds", 10_000);
 /// The order of a run is made before its first case.
 pub const SCHEDULED_CASES: Limit = Limit::count("cases times rounds", 1_000_000);
 
@@ -74,7 +80,9 @@ mod tests {
     fn the_documentation_has_each_limit_by_its_name() {
         let page = include_str!("../../docs/reference/limits.md").replace(',', "");
         let of_files = [FILE_SIZE, EXPANDED_SIZE, VALUES, DEPTH, IMPORTS, IMPORT_DEPTH, VAR_DEPTH];
-        for limit in of_files.into_iter().chain([CASES, PLANNED_TASKS, PLANNED_SIZE, TEMPLATE_OUTPUT, SCHEDULED_CASES]) {
+        let of_templates = [ONE_TEMPLATE_OUTPUT, TEMPLATE_DEPTH, TEMPLATE_OUTPUT];
+        let of_runs = [CASES, PLANNED_TASKS, PLANNED_SIZE, ROUNDS, SCHEDULED_CASES];
+        for limit in [&of_files[..], &of_templates, &of_runs].concat() {
             assert!(page.contains(&format!("| {} | {} |", limit.name, limit.amount())), "{}", limit.name);
         }
     }

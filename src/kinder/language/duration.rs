@@ -97,4 +97,15 @@ mod tests {
             assert!(parse(text).expect_err(text).contains(says), "{text}: {:?}", parse(text));
         }
     }
+
+    proptest::proptest! {
+        #![proptest_config(crate::sys::arbitrary::seeded())]
+
+        #[test]
+        fn a_duration_is_the_sum_of_its_parts(hours in 0..99_i64, seconds in 0..99_i64, nanos in 0..1_000_000_000_i64) {
+            let expected = (hours * 3_600 + seconds) * 1_000_000_000 + nanos;
+            assert_eq!(parse(&format!("{hours}h{seconds}.{nanos:09}s")), Ok(expected));
+            assert_eq!(parse(&format!("-{nanos}ns{seconds}s{hours}h")), Ok(-expected));
+        }
+    }
 }

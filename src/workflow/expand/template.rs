@@ -9,12 +9,7 @@ use gtmpl_ng::{Context, FuncError, Function, Limits, Template, Value};
 
 use super::super::file::{Place, Problem, Sources, suggestion};
 use super::labels::Labels;
-
-/// Maximum size of an evaluated text in bytes. A script has a few thousand.
-const MOST_BYTES: usize = 1024 * 1024;
-
-/// Maximum depth of parentheses and of branches of one `if`: the engine recurses for each and could overflow its stack.
-const MOST_NESTED: usize = 100;
+use crate::workflow::limits::{ONE_TEMPLATE_OUTPUT, TEMPLATE_DEPTH};
 
 /// The engine's output for a missing value.
 const NO_VALUE: &str = "<no value>";
@@ -153,9 +148,9 @@ pub(crate) fn expand(text: &str, place: Place, values: &Values, sources: &Source
         }
     }
     if is_too_deep(text) {
-        return Err(vec![Problem::at(place, format!("this template nests more than {MOST_NESTED} deep"))]);
+        return Err(vec![Problem::at(place, TEMPLATE_DEPTH.exceeded())]);
     }
-    let mut template = Template::with_limits(Limits::default().with_output_bytes(MOST_BYTES));
+    let mut template = Template::with_limits(Limits::default().with_output_bytes(ONE_TEMPLATE_OUTPUT.max));
     template.add_func("resolve", resolve);
     template.add_func("index", index);
     let wrong = |why: String| vec![Problem::at(place, format!("this template cannot be evaluated: {}", teach(&why)))];
@@ -258,7 +253,7 @@ fn is_too_deep(text: &str) -> bool {
         .iter()
         .map(|word| count(&format!("{{{{ {word}")) + count(&format!("{{{{{word}")) + count(&format!("{{{{- {word}")))
         .sum::<usize>();
-    is_one(text) && (most > MOST_NESTED || blocks > MOST_NESTED)
+    is_one(text) && (most > TEMPLATE_DEPTH.max || blocks > TEMPLATE_DEPTH.max)
 }
 
 fn unknown(name: &Asked, text: &str, place: Place, values: &Values, sources: &Sources) -> Option<Problem> {
@@ -313,6 +308,7 @@ fn teach(why: &str) -> String {
         "unexpected EOF" => "it is incomplete: every `{{ if` needs an `{{ end }}`, every `{{` a `}}`".into(),
         "function vars not defined" => "`vars` is not a function: write `.vars.NAME`, with a leading dot".into(),
         "function env not defined" => "`env` is not a function: write `.env.NAME`, with a leading dot".into(),
+        other if other.contains(&ONE_TEMPLATE_OUTPUT.max.to_string()) => ONE_TEMPLATE_OUTPUT.exceeded(),
         other => other.to_owned(),
     }
 }
@@ -349,7 +345,7 @@ mod tests {
         let deep = format!("{{{{ {}1{} }}}}", "(".repeat(600), ")".repeat(600));
         let long = format!("{{{{ if false }}}}{}{{{{ end }}}}", "{{ else if true }}x".repeat(20_000));
         for text in [deep, long] {
-            assert!(written(&text).expect_err("too deep")[0].contains("nests more than"));
+            assert!(written(&text).expect_err("too deep")[0].contains("depth of a template"));
         }
     }
 
@@ -399,5 +395,29 @@ mod tests {
             })
             .collect();
         assert_eq!(differ, Vec::<String>::new());
+    }
+
+    proptest::proptest! {
+        #![proptest_config(crate::sys::arbitrary::seeded())]
+
+        #[test]
+        fn a_value_is_inserted_as_it_is_and_never_evaluated(text in crate::sys::arbitrary::texts(), tail in "(\\{\\{ \\.vars\\.b \\}\\})?") {
+            let value = text + &tail;
+            let values = Values { vars: [("a".to_owned(), value.clone())].into(), ..Values::default() };
+            let place = Place { file: 0, start: 0, end: 0 };
+            assert_eq!(expand("<{{ .vars.a }}>", place, &values, &Sources::default()).ok(), Some(format!("<{value}>")));
+        }
+
+        #[test]
+        fn an_unknown_name_is_never_an_empty_text(name in "x[a-z_]{0,8}", action in "|if |with |print ") {
+            let end = if ["if ", "with "].contains(&action.as_str()) { "{{ end }}" } else { "" };
+            assert!(written(&format!("{{{{ {action}.vars.{name} }}}}{end}")).is_err());
+        }
+    }
+
+    #[test]
+    fn too_much_output_is_refused_by_the_name_of_the_limit() {
+        let errors = written(&r#"{{ printf "%900000d" 1 }}"#.repeat(2)).expect_err("too long");
+        assert!(errors[0].contains(ONE_TEMPLATE_OUTPUT.name), "{errors:?}");
     }
 }

@@ -185,4 +185,21 @@ mod tests {
             assert!(text.parse::<Pick>().is_err(), "{text}");
         }
     }
+
+    proptest::proptest! {
+        #![proptest_config(crate::sys::arbitrary::seeded())]
+
+        #[test]
+        fn a_number_is_read_as_it_is_written_or_refused(prefix in "cp|worker|etcd", number in 0..1_000_u32) {
+            let text = format!("{prefix}{number}");
+            let shown = text.parse::<Pick>().ok().map(|pick| pick.to_string());
+            assert_eq!(shown, (1..=255).contains(&number).then_some(text));
+        }
+
+        #[test]
+        fn a_selector_that_is_shown_selects_the_same(text in "@(all|cp[*N1-9]|w[*1-9])|(cp|worker|etcd)0?[1-9]|[a-z]{1,5}-(worker|etcd)-[0-9]") {
+            let pick: Pick = text.parse().expect("a selector");
+            assert_eq!(pick.to_string().parse(), Ok(pick));
+        }
+    }
 }

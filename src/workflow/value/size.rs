@@ -140,7 +140,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(crate::sys::arbitrary::seeded())]
 
         #[test]
         fn a_size_that_is_shown_reads_as_at_most_a_tenth_less(bytes: u64) {

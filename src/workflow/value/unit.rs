@@ -237,4 +237,27 @@ mod tests {
         assert!(of(Some(1), Some(1), None).wrong().is_some() && of(None, Some(4), Some(3)).wrong().is_some());
         assert!(of(None, Some(3), Some(3)).wrong().is_none());
     }
+
+    proptest::proptest! {
+        #![proptest_config(crate::sys::arbitrary::seeded())]
+
+        #[test]
+        fn a_duration_is_the_sum_of_its_parts(hours in 0..99_u64, minutes in 0..99_u64, millis in 0..99_999_u64) {
+            let expected = Duration::from_hours(hours) + Duration::from_mins(minutes) + Duration::from_millis(millis);
+            assert_eq!(format!("{hours}h{minutes}m{millis}ms").parse(), Ok(Span(expected)));
+            assert_eq!(format!("{hours}h {minutes}m {}.{:03}s", millis / 1000, millis % 1000).parse(), Ok(Span(expected)));
+        }
+
+        #[test]
+        fn a_duration_that_is_shown_reads_as_less_than_a_second_from_it(millis in 0..10_000_000_u64) {
+            let duration = Duration::from_millis(millis);
+            let read: Span = Span(duration).to_string().parse().expect("a duration");
+            assert!(read.0.abs_diff(duration) < Duration::from_secs(1));
+        }
+
+        #[test]
+        fn a_duration_with_grouped_digits_or_without_a_unit_is_refused(text in "[0-9]{1,3}(,[0-9]{3})+(ms|s|m)|[0-9]{1,9}(\\.[0-9]+)?") {
+            assert!(text.parse::<Span>().is_err());
+        }
+    }
 }

@@ -107,4 +107,18 @@ mod tests {
         assert_eq!(when.unmet(Some("v1.36.3"), None), None);
         assert!(when.unmet(Some("v1.35.0"), None).is_some() && when.unmet(None, None).is_some());
     }
+
+    proptest::proptest! {
+        #![proptest_config(crate::sys::arbitrary::seeded())]
+
+        #[test]
+        fn versions_compare_as_numbers(bound in (8..12_u8, 8..12_u8), version in (8..12_u8, 8..12_u8), suffix in "(-rc\\.1)?(\\+abc)?") {
+            let text = format!("v1.{}.{}{suffix}", version.0, version.1);
+            for (operator, expected) in [("<", version < bound), (">=", version >= bound), ("=", version == bound)] {
+                let demand: Demand = format!("{operator}v1.{}.{}", bound.0, bound.1).parse().expect("a constraint");
+                assert_eq!(demand.met_by(&text), expected, "{demand}");
+                assert_eq!(demand.to_string().parse(), Ok(demand));
+            }
+        }
+    }
 }
