@@ -13,6 +13,8 @@ pub mod engine;
 pub mod event;
 pub mod expect;
 pub mod fault;
+#[cfg(any(test, feature = "fuzzing"))]
+pub mod fuzzing;
 pub mod kinder;
 pub mod kubeadm;
 pub mod report;

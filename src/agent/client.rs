@@ -59,10 +59,10 @@ pub enum AgentError {
     },
 }
 
-type Calls = Arc<Mutex<Inner>>;
+pub(super) type Calls = Arc<Mutex<Inner>>;
 
 #[derive(Default)]
-struct Inner {
+pub(super) struct Inner {
     open: HashMap<u64, mpsc::UnboundedSender<CallResult>>,
     /// Why the connection has ended; the first reason is kept.
     lost: Option<String>,
@@ -169,7 +169,7 @@ impl Agent {
     }
 }
 
-fn apply(bytes: &[u8], line: &mut Vec<u8>, calls: &Calls) {
+pub(super) fn apply(bytes: &[u8], line: &mut Vec<u8>, calls: &Calls) {
     for byte in bytes {
         if *byte != b'\n' {
             // a line that is too long is no longer valid JSON, so its call fails

@@ -83,7 +83,7 @@ impl EtcdLog {
 }
 
 /// Parses a line, in containerd's format `TIME stderr F {"level":…,"ts":…,"msg":…}` or in etcd's own.
-fn notice(line: &str) -> Option<(Stamp, Notice)> {
+pub(super) fn notice(line: &str) -> Option<(Stamp, Notice)> {
     let json = &line[line.find('{')?..];
     if !LOG.iter().any(|(message, ..)| json.contains(message)) {
         return None;

@@ -38,7 +38,7 @@ pub(super) async fn follow(answers: &Answers) {
 }
 
 /// The message, if it is about the certificate: `I1201 16:53:45.3  526 csr.go:274] "Certificate signing request is issued"`.
-fn about_the_certificate(line: &str) -> Option<&str> {
+pub(super) fn about_the_certificate(line: &str) -> Option<&str> {
     let from = FROM.iter().find(|from| line.contains(*from))?;
     let (_, said) = line.split_once(from)?.1.split_once("] ")?;
     Some(said.trim())

@@ -9,6 +9,8 @@ mod cri;
 mod daemon;
 pub mod etcd;
 mod etcd_log;
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) mod fuzzing;
 mod idle;
 mod inspect;
 mod kube;

@@ -5,6 +5,8 @@
 
 mod body;
 mod call;
+#[cfg(any(test, feature = "fuzzing"))]
+pub(crate) mod fuzzing;
 mod link;
 mod rules;
 mod script;

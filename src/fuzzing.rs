@@ -1,0 +1,117 @@
+//! What `scripts/fuzz` checks: one function for each parser that joinder has of its own. Each takes any bytes, and must neither panic
+//! nor hang. An input that has made one fail goes into `.fuzz/seeds`, where the test below finds it.
+
+use std::fs;
+use std::path::Path;
+
+use crate::event::upstream::kubeadm;
+use crate::runner::{Replay, Request};
+use crate::sys::process::{Lines, Pipe};
+use crate::sys::redact::Redactor;
+use crate::{agent, kinder, report};
+
+/// A workflow: its plans, or its errors as they are shown.
+pub fn workflow(input: &[u8]) {
+    let text = String::from_utf8_lossy(input);
+    if let Err(problems) = kinder::plans_of_text(Path::new("workflow.yaml"), &text, &Request::default()) {
+        assert!(!problems.to_string().is_empty());
+    }
+}
+
+/// A workflow of kinder's, which is also written in version 2.
+pub fn kinder_workflow(input: &[u8]) {
+    with_file("workflow.yaml", input, |_, file| {
+        if let Err(problems) = kinder::migrate(file, &Request::default()) {
+            assert!(!problems.to_string().is_empty());
+        }
+    });
+}
+
+/// `events.jsonl`: all reports are made of it, and it is judged again.
+pub fn events(input: &[u8]) {
+    with_file("events.jsonl", input, |folder, _| {
+        if report::rebuild(folder).is_ok() {
+            let mut replay = Replay::default();
+            report::events(folder, |entry| drop(replay.apply(entry))).expect("it was read before");
+        }
+    });
+}
+
+/// A ledger gives a table or a warning.
+pub fn ledger(input: &[u8]) {
+    with_file("rounds.jsonl", input, |_, file| {
+        if let Ok(merged) = report::merge(&[file.to_owned()]) {
+            assert!(!merged.table.is_empty() || !merged.doubts.is_empty());
+        }
+    });
+}
+
+/// Lines between host and agent.
+pub fn protocol(input: &[u8]) {
+    agent::fuzzing::check_protocol(input);
+}
+
+/// kubeadm's output: split into lines, without secrets, and searched for phases and the error.
+pub fn kubeadm_output(input: &[u8]) {
+    let redactor = Redactor::default();
+    let mut redacted_lines = redactor.lines();
+    let mut output = Vec::new();
+    let mut on_line = |line: String, continues| output.push((Pipe::Err, redacted_lines.piece(&line, continues)));
+
+    let mut lines = Lines::default();
+    lines.feed(input, &mut on_line);
+    lines.end(&mut on_line);
+
+    for (_, line) in &output {
+        kubeadm::part(line);
+        kubeadm::phase(line);
+    }
+    if let Some(error) = kubeadm::error(&output) {
+        kubeadm::failed_phase(&error);
+        assert!(error.ends_with(kubeadm::reason(&error)));
+    }
+}
+
+/// etcd's log, metrics and errors, and the kubelet's journal.
+pub fn etcd_output(input: &[u8]) {
+    agent::fuzzing::check_etcd_output(input);
+}
+
+/// HTTP/2 frames between kubeadm and etcd.
+pub fn proxy_frames(input: &[u8]) {
+    agent::fuzzing::check_proxy_frames(input);
+}
+
+/// Calls `check` with a new folder, and the file in it.
+fn with_file(name: &str, content: &[u8], check: impl FnOnce(&Path, &Path)) {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let file = folder.path().join(name);
+    fs::write(&file, content).expect("a temporary file");
+    check(folder.path(), &file);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_seed_makes_its_target_fail() {
+        let targets = [
+            ("workflow", workflow as fn(&[u8])),
+            ("kinder_workflow", kinder_workflow),
+            ("events", events),
+            ("ledger", ledger),
+            ("protocol", protocol),
+            ("kubeadm_output", kubeadm_output),
+            ("etcd_output", etcd_output),
+            ("proxy_frames", proxy_frames),
+        ];
+        assert_eq!(fs::read_dir(".fuzz/targets").expect("listed").count(), targets.len());
+
+        for (name, check) in targets {
+            for seed in fs::read_dir(Path::new(".fuzz/seeds").join(name)).expect(name) {
+                check(&fs::read(seed.expect("an entry").path()).expect("read"));
+            }
+        }
+    }
+}
