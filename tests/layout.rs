@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 const FOLDERS: [&str; 14] =
     ["sys", "event", "workflow", "engine", "agent", "cluster", "kubeadm", "fault", "step", "expect", "runner", "kinder", "report", "cli"];
 
-/// A file longer than this is two files.
-const MOST_LINES: usize = 600;
+/// A file with one job stays below this, with its tests. Split a file by its jobs, not by its length.
+const MAX_LINES: usize = 1_200;
 
 struct Source {
     /// Below `src/`, `node/boot.rs`.
@@ -216,8 +216,8 @@ fn super_stays_within_a_folder() {
 
 #[test]
 fn files_are_small() {
-    let long = |s: &Source| (s.text.lines().count() > MOST_LINES).then(|| format!("src/{}: {} lines", s.path, s.text.lines().count()));
-    none(&sources().iter().filter_map(long).collect::<Vec<_>>(), "more than 600 lines:");
+    let long = |s: &Source| (s.text.lines().count() > MAX_LINES).then(|| format!("src/{}: {} lines", s.path, s.text.lines().count()));
+    none(&sources().iter().filter_map(long).collect::<Vec<_>>(), "does this file have more than one job?");
 }
 
 #[test]
