@@ -1,6 +1,9 @@
 //! Tells the program what it is built for and, in a release build, from which commit; packs texts that it carries.
 
-#![expect(clippy::disallowed_methods, reason = "cargo speaks to a build script through the environment")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "cargo speaks to a build script through the environment"
+)]
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -25,7 +28,16 @@ const PACKED: [&str; 11] = [
 ];
 
 /// Example workflows that `joinder run join/parallel` finds in any folder.
-const EXAMPLES: [&str; 8] = ["bugs", "capi", "cluster", "etcd", "faults", "join", "lifecycle", "oracle"];
+const EXAMPLES: [&str; 8] = [
+    "bugs",
+    "capi",
+    "cluster",
+    "etcd",
+    "faults",
+    "join",
+    "lifecycle",
+    "oracle",
+];
 
 fn main() {
     let var = |name: &str| std::env::var(name).unwrap_or_default();
@@ -34,7 +46,9 @@ fn main() {
     let out = PathBuf::from(var("OUT_DIR"));
     for file in PACKED {
         println!("cargo::rerun-if-changed={file}");
-        if let Err(e) = std::fs::read(file).and_then(|text| pack(&text, &out.join(format!("{file}.z")))) {
+        if let Err(e) =
+            std::fs::read(file).and_then(|text| pack(&text, &out.join(format!("{file}.z"))))
+        {
             println!("cargo::error=cannot pack {file}: {e}");
         }
     }
@@ -46,15 +60,31 @@ fn main() {
     if var("PROFILE") != "release" {
         return;
     }
-    let git = |args: &[&str]| Command::new("git").args(args).output().ok().filter(|o| o.status.success());
-    let line = |args: &[&str]| git(args).map(|o| String::from_utf8_lossy(&o.stdout).trim().to_owned()).filter(|s| !s.is_empty());
+    let git = |args: &[&str]| {
+        Command::new("git")
+            .args(args)
+            .output()
+            .ok()
+            .filter(|o| o.status.success())
+    };
+    let line = |args: &[&str]| {
+        git(args)
+            .map(|o| String::from_utf8_lossy(&o.stdout).trim().to_owned())
+            .filter(|s| !s.is_empty())
+    };
     // The log of HEAD changes with each commit and each checkout.
-    if let Some(log) = line(&["rev-parse", "--git-path", "logs/HEAD"]).filter(|log| Path::new(log).exists()) {
+    if let Some(log) =
+        line(&["rev-parse", "--git-path", "logs/HEAD"]).filter(|log| Path::new(log).exists())
+    {
         println!("cargo::rerun-if-changed={log}");
     }
     // what a ledger of rounds says of a commit must be that commit's
     println!("cargo::rerun-if-changed=src");
-    let changed = if git(&["diff", "--quiet", "HEAD", "--", "src"]).is_none() { "-changed" } else { "" };
+    let changed = if git(&["diff", "--quiet", "HEAD", "--", "src"]).is_none() {
+        "-changed"
+    } else {
+        ""
+    };
     if let Some(commit) = line(&["rev-parse", "--short=12", "HEAD"]) {
         println!("cargo::rustc-env=JOINDER_COMMIT={commit}{changed}");
     }
@@ -64,12 +94,19 @@ fn main() {
 fn examples() -> io::Result<String> {
     let mut all = String::new();
     for folder in EXAMPLES {
-        let mut files: Vec<PathBuf> = std::fs::read_dir(Path::new("workflows").join(folder))?.flatten().map(|file| file.path()).collect();
+        let mut files: Vec<PathBuf> = std::fs::read_dir(Path::new("workflows").join(folder))?
+            .flatten()
+            .map(|file| file.path())
+            .collect();
         files.sort();
         for file in files {
             let text = std::fs::read_to_string(&file)?;
             // the schema's relative path is only right in the repository
-            let text = if text.starts_with("# yaml-language-server") { text.split_once('\n').map_or("", |(_, rest)| rest) } else { &text };
+            let text = if text.starts_with("# yaml-language-server") {
+                text.split_once('\n').map_or("", |(_, rest)| rest)
+            } else {
+                &text
+            };
             let name = file.file_stem().unwrap_or_default().to_string_lossy();
             all.extend([folder, "/", &name, "\0", text, "\0"]);
         }

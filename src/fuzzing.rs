@@ -13,7 +13,9 @@ use crate::{agent, kinder, report};
 /// A workflow: its plans, or its errors as they are shown.
 pub fn workflow(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
-    if let Err(problems) = kinder::plans_of_text(Path::new("workflow.yaml"), &text, &Request::default()) {
+    if let Err(problems) =
+        kinder::plans_of_text(Path::new("workflow.yaml"), &text, &Request::default())
+    {
         assert!(!problems.to_string().is_empty());
     }
 }
@@ -56,7 +58,8 @@ pub fn kubeadm_output(input: &[u8]) {
     let redactor = Redactor::default();
     let mut redacted_lines = redactor.lines();
     let mut output = Vec::new();
-    let mut on_line = |line: String, continues| output.push((Pipe::Err, redacted_lines.piece(&line, continues)));
+    let mut on_line =
+        |line: String, continues| output.push((Pipe::Err, redacted_lines.piece(&line, continues)));
 
     let mut lines = Lines::default();
     lines.feed(input, &mut on_line);
@@ -106,7 +109,10 @@ mod tests {
             ("etcd_output", etcd_output),
             ("proxy_frames", proxy_frames),
         ];
-        assert_eq!(fs::read_dir(".fuzz/targets").expect("listed").count(), targets.len());
+        assert_eq!(
+            fs::read_dir(".fuzz/targets").expect("listed").count(),
+            targets.len()
+        );
 
         for (name, check) in targets {
             for seed in fs::read_dir(Path::new(".fuzz/seeds").join(name)).expect(name) {

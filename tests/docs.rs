@@ -52,7 +52,9 @@ impl Block {
     /// The name that a comment among its first lines gives it.
     fn name(&self) -> Option<&str> {
         let comments = self.text.lines().map_while(|line| line.strip_prefix("# "));
-        comments.map(str::trim).find(|word| Path::new(word).extension().is_some_and(|e| e == "yaml") && !word.contains(' '))
+        comments.map(str::trim).find(|word| {
+            Path::new(word).extension().is_some_and(|e| e == "yaml") && !word.contains(' ')
+        })
     }
 
     fn is_part(&self) -> bool {
@@ -63,14 +65,26 @@ impl Block {
     fn whole(&self) -> String {
         let text = &self.text;
         let has = |key: &str| {
-            text.lines().any(|line| line.trim_start_matches(['-', ' ', '{']).starts_with(key) || line.contains(&format!(", {key}")))
+            text.lines().any(|line| {
+                line.trim_start_matches(['-', ' ', '{']).starts_with(key)
+                    || line.contains(&format!(", {key}"))
+            })
         };
         let (before, behind) = match text.lines().next().unwrap_or_default() {
             first if first.starts_with("version:") || first.starts_with('#') => (String::new(), ""),
             first if first.starts_with("- ") => {
-                let init = if has("init:") || has("create:") || has("capi:") { "" } else { "\n- {name: init, init: {}}" };
+                let init = if has("init:") || has("create:") || has("capi:") {
+                    ""
+                } else {
+                    "\n- {name: init, init: {}}"
+                };
                 let workers = if has("capi:") { 0 } else { 2 };
-                (format!("version: 2\ncluster: {{controlPlanes: 3, workers: {workers}}}\ntasks:{init}\n"), "")
+                (
+                    format!(
+                        "version: 2\ncluster: {{controlPlanes: 3, workers: {workers}}}\ntasks:{init}\n"
+                    ),
+                    "",
+                )
             }
             _ if has("tasks:") => ("version: 2\n".to_owned(), ""),
             _ => {
@@ -79,7 +93,10 @@ impl Block {
             }
         };
         let lines = before.matches('\n').count();
-        format!("{}{before}{text}{behind}", "\n".repeat((self.line - 1).saturating_sub(lines)))
+        format!(
+            "{}{before}{text}{behind}",
+            "\n".repeat((self.line - 1).saturating_sub(lines))
+        )
     }
 }
 
@@ -93,13 +110,29 @@ fn read(path: &str) -> String {
 
 /// All pages, below the root.
 fn pages() -> Vec<String> {
-    let tops = ["README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "docs"];
+    let tops = [
+        "README.md",
+        "ARCHITECTURE.md",
+        "CHANGELOG.md",
+        "CONTRIBUTING.md",
+        "SECURITY.md",
+        "docs",
+    ];
     let (mut open, mut found) = (tops.map(|name| root().join(name)).to_vec(), Vec::new());
     while let Some(path) = open.pop() {
         if path.is_dir() {
-            open.extend(std::fs::read_dir(&path).expect("a folder").map(|entry| entry.expect("an entry").path()));
+            open.extend(
+                std::fs::read_dir(&path)
+                    .expect("a folder")
+                    .map(|entry| entry.expect("an entry").path()),
+            );
         } else if path.extension().is_some_and(|end| end == "md") {
-            found.push(path.strip_prefix(root()).expect("below the root").display().to_string());
+            found.push(
+                path.strip_prefix(root())
+                    .expect("below the root")
+                    .display()
+                    .to_string(),
+            );
         }
     }
     found.sort();
@@ -111,7 +144,12 @@ fn blocks(doc: &str) -> Vec<Block> {
     for (at, line) in read(doc).lines().enumerate() {
         match (&mut open, line.strip_prefix("```")) {
             (None, Some(kind)) => {
-                open = Some(Block { doc: doc.to_owned(), line: at + 2, kind: kind.trim().to_owned(), text: String::new() });
+                open = Some(Block {
+                    doc: doc.to_owned(),
+                    line: at + 2,
+                    kind: kind.trim().to_owned(),
+                    text: String::new(),
+                });
             }
             (Some(_), Some(_)) => all.extend(open.take()),
             (Some(block), None) => block.text.extend([line, "\n"]),
@@ -126,7 +164,9 @@ fn yaml() -> Vec<Block> {
     let mut all: Vec<Block> = pages().iter().flat_map(|page| blocks(page)).collect();
     all.retain(|block| {
         block.kind == "yaml"
-            && (block.doc == REFERENCE || PAGES.contains(&block.doc.as_str()) || block.text.lines().any(|line| line == "version: 2"))
+            && (block.doc == REFERENCE
+                || PAGES.contains(&block.doc.as_str())
+                || block.text.lines().any(|line| line == "version: 2"))
     });
     all
 }
@@ -134,10 +174,18 @@ fn yaml() -> Vec<Block> {
 /// A folder with all blocks that have a name.
 fn folder(blocks: &[Block]) -> tempfile::TempDir {
     let dir = tempfile::tempdir().expect("a folder");
-    for (name, block) in blocks.iter().filter_map(|block| Some((block.name()?, block))) {
+    for (name, block) in blocks
+        .iter()
+        .filter_map(|block| Some((block.name()?, block)))
+    {
         let path = dir.path().join(name);
         std::fs::create_dir_all(path.parent().expect("a folder")).expect("made");
-        assert!(!path.exists(), "{}:{}: an earlier block is {name} too", block.doc, block.line);
+        assert!(
+            !path.exists(),
+            "{}:{}: an earlier block is {name} too",
+            block.doc,
+            block.line
+        );
         std::fs::write(path, &block.text).expect("written");
     }
     dir
@@ -148,22 +196,40 @@ fn every_block_is_planned() {
     let blocks = yaml();
     assert!(blocks.len() > 25, "{} blocks", blocks.len());
     let dir = folder(&blocks);
-    let request = Request { env: [("HOME".to_owned(), "/root".to_owned())].into(), ..Request::default() };
+    let request = Request {
+        env: [("HOME".to_owned(), "/root".to_owned())].into(),
+        ..Request::default()
+    };
     let mut wrong = Vec::new();
     for block in blocks.iter().filter(|block| !block.is_part()) {
         // The path is the documentation's, in the folder of what can be imported.
-        let path = dir.path().join(Path::new(&block.doc).file_name().expect("a name"));
+        let path = dir
+            .path()
+            .join(Path::new(&block.doc).file_name().expect("a name"));
         if let Err(problems) = plans_of_text(&path, &block.whole(), &request) {
-            wrong.push(problems.to_string().replace(&dir.path().display().to_string(), "…"));
+            wrong.push(
+                problems
+                    .to_string()
+                    .replace(&dir.path().display().to_string(), "…"),
+            );
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n\n"));
     let imported: String = blocks.iter().map(|block| block.text.as_str()).collect();
     for part in blocks.iter().filter(|block| block.is_part()) {
         let name = part.name().expect("a name");
-        assert!(imported.contains(&format!("import: {name}")), "{}:{}: nobody imports {name}", part.doc, part.line);
+        assert!(
+            imported.contains(&format!("import: {name}")),
+            "{}:{}: nobody imports {name}",
+            part.doc,
+            part.line
+        );
     }
-    for name in blocks.iter().filter(|block| !block.is_part()).filter_map(Block::name) {
+    for name in blocks
+        .iter()
+        .filter(|block| !block.is_part())
+        .filter_map(Block::name)
+    {
         plans(&dir.path().join(name), &request).unwrap_or_else(|problems| panic!("{problems}"));
     }
 }
@@ -173,8 +239,12 @@ fn every_block_is_valid_by_the_schema() {
     let validator = jsonschema::validator_for(&language::schema()).expect("a schema");
     for block in yaml() {
         let at = format!("{}:{}", block.doc, block.line);
-        let value: Value = serde_saphyr::from_str(&block.whole()).unwrap_or_else(|e| panic!("{at}: {e}"));
-        let errors: Vec<String> = validator.iter_errors(&value).map(|e| format!("{}: {e}", e.instance_path())).collect();
+        let value: Value =
+            serde_saphyr::from_str(&block.whole()).unwrap_or_else(|e| panic!("{at}: {e}"));
+        let errors: Vec<String> = validator
+            .iter_errors(&value)
+            .map(|e| format!("{}: {e}", e.instance_path()))
+            .collect();
         assert!(errors.is_empty(), "{at}: {errors:#?}");
     }
 }
@@ -182,17 +252,32 @@ fn every_block_is_valid_by_the_schema() {
 #[test]
 fn every_command_prints_what_is_shown() {
     let dir = folder(&yaml());
-    let consoles: Vec<Block> = blocks(REFERENCE).into_iter().filter(|block| block.kind == "console").collect();
+    let consoles: Vec<Block> = blocks(REFERENCE)
+        .into_iter()
+        .filter(|block| block.kind == "console")
+        .collect();
     assert!(!consoles.is_empty());
     for block in consoles {
         let at = format!("{}:{}", block.doc, block.line);
         for shown in format!("\n{}", block.text).split("\n$ ").skip(1) {
             let (command, wanted) = shown.split_once('\n').expect("a line");
-            let args: Vec<&str> = command.strip_prefix("joinder ").expect("joinder").split(' ').collect();
-            let harmless = matches!(args[0], "lint" | "schema") || args.iter().any(|arg| matches!(*arg, "--dry-run" | "--list"));
+            let args: Vec<&str> = command
+                .strip_prefix("joinder ")
+                .expect("joinder")
+                .split(' ')
+                .collect();
+            let harmless = matches!(args[0], "lint" | "schema")
+                || args
+                    .iter()
+                    .any(|arg| matches!(*arg, "--dry-run" | "--list"));
             assert!(harmless, "{at}: {command} would do something");
-            let output = Command::new(env!("CARGO_BIN_EXE_joinder")).args(&args).current_dir(dir.path()).output().expect("joinder starts");
-            let said = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+            let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
+                .args(&args)
+                .current_dir(dir.path())
+                .output()
+                .expect("joinder starts");
+            let said =
+                String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
             assert_eq!(said.trim_end(), wanted.trim_end(), "{at}: {command}");
         }
     }
@@ -200,14 +285,38 @@ fn every_command_prints_what_is_shown() {
 
 #[test]
 fn every_shown_run_of_an_example_can_be_planned() {
-    const FOLDERS: [&str; 8] = ["bugs/", "capi/", "cluster/", "etcd/", "faults/", "join/", "oracle/", "workflows/"];
+    const FOLDERS: [&str; 8] = [
+        "bugs/",
+        "capi/",
+        "cluster/",
+        "etcd/",
+        "faults/",
+        "join/",
+        "oracle/",
+        "workflows/",
+    ];
     let texts: String = pages().iter().map(|page| read(page)).collect();
-    let ends = |text: &str| text.find(['`', '\n']).into_iter().chain(text.find(" #")).chain(text.find(" &")).min().unwrap_or(text.len());
-    let commands: BTreeSet<&str> = texts.match_indices("joinder run ").map(|(at, _)| &texts[at..at + ends(&texts[at..])]).collect();
+    let ends = |text: &str| {
+        text.find(['`', '\n'])
+            .into_iter()
+            .chain(text.find(" #"))
+            .chain(text.find(" &"))
+            .min()
+            .unwrap_or(text.len())
+    };
+    let commands: BTreeSet<&str> = texts
+        .match_indices("joinder run ")
+        .map(|(at, _)| &texts[at..at + ends(&texts[at..])])
+        .collect();
     // a command that ends with an ellipsis is the head of a column
     let commands: Vec<&str> = commands
         .into_iter()
-        .filter(|command| !command.ends_with('…') && FOLDERS.iter().any(|folder| command[12..].starts_with(folder)))
+        .filter(|command| {
+            !command.ends_with('…')
+                && FOLDERS
+                    .iter()
+                    .any(|folder| command[12..].starts_with(folder))
+        })
         .collect();
     assert!(commands.len() > 30, "{commands:?}");
     for command in commands {
@@ -215,35 +324,83 @@ fn every_shown_run_of_an_example_can_be_planned() {
         if !args.contains(&"--list") {
             args.push("--dry-run");
         }
-        let output = Command::new(env!("CARGO_BIN_EXE_joinder")).args(&args).current_dir(root()).output().expect("joinder starts");
-        assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = Command::new(env!("CARGO_BIN_EXE_joinder"))
+            .args(&args)
+            .current_dir(root())
+            .output()
+            .expect("joinder starts");
+        assert!(
+            output.status.success(),
+            "{command}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
 }
 
 #[test]
 fn the_published_table_has_every_round_of_the_ledgers() {
-    let ledgers = ["parallel", "two-clusters"].map(|name| root().join(format!("docs/results/rounds/{name}.jsonl")));
+    let ledgers = ["parallel", "two-clusters"]
+        .map(|name| root().join(format!("docs/results/rounds/{name}.jsonl")));
     let merged = merge(&ledgers).expect("read");
     assert_eq!(merged.doubts, [""; 0]);
 
     // the same rows, without etcd and the times
     let summary = read("docs/results/parallel-joins.md");
-    let rows: Vec<&str> = merged.table.lines().skip(2).take_while(|line| !line.is_empty()).collect();
+    let rows: Vec<&str> = merged
+        .table
+        .lines()
+        .skip(2)
+        .take_while(|line| !line.is_empty())
+        .collect();
     assert!(!rows.is_empty());
     for row in rows {
         let cells: Vec<&str> = row.split(" | ").collect();
-        let [case, version, _, conclusive, failed, bound, _, _, inconclusive] = cells[..] else { panic!("not a row of the table: {row}") };
-        let nodes = if case.ends_with("five-parallel") { "four" } else { "two" };
-        let row = format!("| {nodes} | {} | {conclusive} | {failed} | {bound} | {inconclusive}", version.trim_start_matches('v'));
-        assert!(summary.contains(&row), "docs/results/parallel-joins.md lacks this row:\n{row}");
+        let [
+            case,
+            version,
+            _,
+            conclusive,
+            failed,
+            bound,
+            _,
+            _,
+            inconclusive,
+        ] = cells[..]
+        else {
+            panic!("not a row of the table: {row}")
+        };
+        let nodes = if case.ends_with("five-parallel") {
+            "four"
+        } else {
+            "two"
+        };
+        let row = format!(
+            "| {nodes} | {} | {conclusive} | {failed} | {bound} | {inconclusive}",
+            version.trim_start_matches('v')
+        );
+        assert!(
+            summary.contains(&row),
+            "docs/results/parallel-joins.md lacks this row:\n{row}"
+        );
     }
 }
 
 /// The fragments by which GitHub and mdBook link to headings.
 fn anchors(page: &str) -> BTreeSet<String> {
-    let headings = unfenced(page).filter(|(_, line)| line.starts_with('#')).map(|(_, line)| line.trim_start_matches('#').trim());
+    let headings = unfenced(page)
+        .filter(|(_, line)| line.starts_with('#'))
+        .map(|(_, line)| line.trim_start_matches('#').trim());
     let kept = |c: &char| c.is_alphanumeric() || " -_".contains(*c);
-    headings.map(|heading| heading.to_lowercase().chars().filter(kept).collect::<String>().replace(' ', "-")).collect()
+    headings
+        .map(|heading| {
+            heading
+                .to_lowercase()
+                .chars()
+                .filter(kept)
+                .collect::<String>()
+                .replace(' ', "-")
+        })
+        .collect()
 }
 
 #[test]
@@ -252,12 +409,21 @@ fn every_link_to_a_file_or_heading_leads_there() {
     for page in pages() {
         for (number, line) in unfenced(&read(&page)) {
             let without_code: String = line.split('`').step_by(2).collect();
-            let links = without_code.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+            let links = without_code
+                .split("](")
+                .skip(1)
+                .filter_map(|rest| rest.split(')').next());
             for link in links.filter(|link| !link.contains("://")) {
                 let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
-                let target = if path.is_empty() { root().join(&page) } else { root().join(&page).with_file_name("").join(path) };
+                let target = if path.is_empty() {
+                    root().join(&page)
+                } else {
+                    root().join(&page).with_file_name("").join(path)
+                };
                 let there = target.exists()
-                    && (anchor.is_empty() || std::fs::read_to_string(&target).is_ok_and(|text| anchors(&text).contains(anchor)));
+                    && (anchor.is_empty()
+                        || std::fs::read_to_string(&target)
+                            .is_ok_and(|text| anchors(&text).contains(anchor)));
                 if !there {
                     broken.push(format!("{page}:{number}: {link}"));
                 }
@@ -271,7 +437,10 @@ fn every_link_to_a_file_or_heading_leads_there() {
 fn the_index_lists_every_page() {
     let index = read("docs/SUMMARY.md");
     let mut pages = pages();
-    pages.retain(|page| page.strip_prefix("docs/").is_some_and(|page| page != "SUMMARY.md" && !index.contains(&format!("]({page})"))));
+    pages.retain(|page| {
+        page.strip_prefix("docs/")
+            .is_some_and(|page| page != "SUMMARY.md" && !index.contains(&format!("]({page})")))
+    });
     assert!(pages.is_empty(), "add to docs/SUMMARY.md: {pages:?}");
 }
 
@@ -279,7 +448,10 @@ fn the_index_lists_every_page() {
 #[test]
 fn no_page_for_users_offers_an_address_that_does_not_exist() {
     for page in pages().into_iter().filter(|page| page != "CONTRIBUTING.md") {
-        assert!(!read(&page).contains(concat!("OWNER", "/joinder")), "{page}");
+        assert!(
+            !read(&page).contains(concat!("OWNER", "/joinder")),
+            "{page}"
+        );
     }
 }
 
@@ -301,14 +473,24 @@ fn is_date(digits_and_dashes: &str) -> bool {
 /// `joinder run lifecycle/NAME` must work where there is no repository.
 #[test]
 fn workflows_that_pages_name_without_a_file_are_in_the_program() {
-    let listed = Command::new(env!("CARGO_BIN_EXE_joinder")).args(["get", "workflows"]).output().expect("joinder starts");
+    let listed = Command::new(env!("CARGO_BIN_EXE_joinder"))
+        .args(["get", "workflows"])
+        .output()
+        .expect("joinder starts");
     let listed = String::from_utf8(listed.stdout).expect("text");
     for page in pages() {
         let text = read(&page);
-        let folders = text.split("joinder run ").skip(1).filter_map(|rest| rest.split_once('/').map(|(folder, _)| folder));
-        for folder in folders.filter(|name| *name != "workflows" && !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase())) {
+        let folders = text
+            .split("joinder run ")
+            .skip(1)
+            .filter_map(|rest| rest.split_once('/').map(|(folder, _)| folder));
+        for folder in folders.filter(|name| {
+            *name != "workflows" && !name.is_empty() && name.chars().all(|c| c.is_ascii_lowercase())
+        }) {
             assert!(
-                listed.lines().any(|name| name.starts_with(&format!("{folder}/"))),
+                listed
+                    .lines()
+                    .any(|name| name.starts_with(&format!("{folder}/"))),
                 "{page} names {folder}/: add it to EXAMPLES in build.rs"
             );
         }
@@ -318,9 +500,15 @@ fn workflows_that_pages_name_without_a_file_are_in_the_program() {
 #[test]
 fn the_versions_that_kind_publishes_are_listed() {
     let page = read("docs/guides/node-images.md");
-    for image in read("images/kindest-node").lines().filter(|line| !line.starts_with('#')) {
+    for image in read("images/kindest-node")
+        .lines()
+        .filter(|line| !line.starts_with('#'))
+    {
         let version = image.split([':', '@']).nth(1).expect("a version");
-        assert!(page.contains(version), "docs/guides/node-images.md lacks {version}");
+        assert!(
+            page.contains(version),
+            "docs/guides/node-images.md lacks {version}"
+        );
     }
 }
 
@@ -331,12 +519,26 @@ fn every_error_is_one_that_joinder_says() {
         .expect("a folder")
         .map(|entry| entry.expect("an entry").path())
         .filter(|path: &PathBuf| path.display().to_string().contains("cli__bad__"))
-        .map(|path| std::fs::read_to_string(path).expect("read").replace("tests/bad/", ""))
+        .map(|path| {
+            std::fs::read_to_string(path)
+                .expect("read")
+                .replace("tests/bad/", "")
+        })
         .collect();
-    let errors: Vec<Block> = blocks(REFERENCE).into_iter().filter(|block| block.text.starts_with("error:")).collect();
+    let errors: Vec<Block> = blocks(REFERENCE)
+        .into_iter()
+        .filter(|block| block.text.starts_with("error:"))
+        .collect();
     assert!(!errors.is_empty());
     for block in errors {
-        assert!(snapshots.iter().any(|said| said.contains(block.text.trim_end())), "{}:{}: nobody says so", block.doc, block.line);
+        assert!(
+            snapshots
+                .iter()
+                .any(|said| said.contains(block.text.trim_end())),
+            "{}:{}: nobody says so",
+            block.doc,
+            block.line
+        );
     }
 }
 
@@ -353,7 +555,9 @@ fn unfenced(text: &str) -> impl Iterator<Item = (usize, &str)> {
 /// Words in the inline code of a text; what is fenced does not describe.
 fn described(text: &str) -> BTreeSet<String> {
     let code = unfenced(text).flat_map(|(_, line)| line.split('`').skip(1).step_by(2));
-    code.flat_map(|code| code.split(|c: char| !(c.is_alphanumeric() || c == '-'))).map(str::to_owned).collect()
+    code.flat_map(|code| code.split(|c: char| !(c.is_alphanumeric() || c == '-')))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Names of properties, and words that can be values, wherever they stand.
@@ -362,9 +566,13 @@ fn words(schema: &Value, found: &mut BTreeSet<String>) {
         Value::Object(map) => {
             for (key, value) in map {
                 match (key.as_str(), value) {
-                    ("properties", Value::Object(properties)) => found.extend(properties.keys().cloned()),
+                    ("properties", Value::Object(properties)) => {
+                        found.extend(properties.keys().cloned())
+                    }
                     ("const", Value::String(word)) => drop(found.insert(word.clone())),
-                    ("enum", Value::Array(all)) => found.extend(all.iter().filter_map(Value::as_str).map(str::to_owned)),
+                    ("enum", Value::Array(all)) => {
+                        found.extend(all.iter().filter_map(Value::as_str).map(str::to_owned))
+                    }
                     _ => {}
                 }
                 words(value, found);
@@ -385,8 +593,17 @@ fn workflows_run_every_command_of_the_guides_without_joinder() {
         assert!(blocks.len() > 3);
         for block in blocks {
             // the workflow has another name for the lost node
-            let text = trimmed(block.text.strip_prefix("lost=NAME\n").unwrap_or(&block.text));
-            assert!(workflow.contains(&text), "not in the workflow:\n{}", block.text);
+            let text = trimmed(
+                block
+                    .text
+                    .strip_prefix("lost=NAME\n")
+                    .unwrap_or(&block.text),
+            );
+            assert!(
+                workflow.contains(&text),
+                "not in the workflow:\n{}",
+                block.text
+            );
         }
     }
 }
@@ -396,12 +613,20 @@ fn workflows_run_every_command_of_the_guides_without_joinder() {
 fn pages_that_advise_a_reset_link_to_the_safe_way() {
     let is_advice = |page: &String| {
         page.starts_with("docs/findings/")
-            || ["docs/errors.md", "docs/reference/fault-injection.md", "docs/guides/recovery.md"].contains(&&**page)
+            || [
+                "docs/errors.md",
+                "docs/reference/fault-injection.md",
+                "docs/guides/recovery.md",
+            ]
+            .contains(&&**page)
     };
 
     for page in pages().into_iter().filter(is_advice) {
         let text = read(&page);
-        assert!(!text.contains("kubeadm reset") || text.contains("#reset-a-control-plane)"), "{page}");
+        assert!(
+            !text.contains("kubeadm reset") || text.contains("#reset-a-control-plane)"),
+            "{page}"
+        );
     }
 }
 
@@ -414,13 +639,25 @@ fn commands_in_the_docs_have_their_safeguards() {
         // bugs/restore-keeps-identity
         ("snapshot restore", "--initial-cluster-token"),
     ];
-    let all: Vec<Block> = pages().iter().flat_map(|page| blocks(page)).filter(|block| block.kind == "sh").collect();
+    let all: Vec<Block> = pages()
+        .iter()
+        .flat_map(|page| blocks(page))
+        .filter(|block| block.kind == "sh")
+        .collect();
 
     for (command, safeguard) in safeguards {
-        let with_command: Vec<&Block> = all.iter().filter(|block| block.text.contains(command)).collect();
+        let with_command: Vec<&Block> = all
+            .iter()
+            .filter(|block| block.text.contains(command))
+            .collect();
         assert!(!with_command.is_empty(), "no block has `{command}`");
         for block in with_command {
-            assert!(block.text.contains(safeguard), "{}:{}: `{command}` without `{safeguard}`", block.doc, block.line);
+            assert!(
+                block.text.contains(safeguard),
+                "{}:{}: `{command}` without `{safeguard}`",
+                block.doc,
+                block.line
+            );
         }
     }
 }
@@ -431,8 +668,17 @@ fn each_workflow_that_breaks_something_says_how_it_fails() {
     for entry in std::fs::read_dir(root().join("workflows/breaks")).expect("a folder") {
         let path = entry.expect("an entry").path();
         let text = std::fs::read_to_string(&path).expect("a file");
-        let stated = text.lines().filter_map(|line| line.strip_prefix("# fails: ")?.split_once(": "));
-        assert_eq!(stated.filter(|(judgement, text)| !judgement.is_empty() && !text.is_empty()).count(), 1, "{}", path.display());
+        let stated = text
+            .lines()
+            .filter_map(|line| line.strip_prefix("# fails: ")?.split_once(": "));
+        assert_eq!(
+            stated
+                .filter(|(judgement, text)| !judgement.is_empty() && !text.is_empty())
+                .count(),
+            1,
+            "{}",
+            path.display()
+        );
     }
 }
 
@@ -444,5 +690,8 @@ fn every_key_and_word_of_the_language_is_described() {
     assert!(wanted.len() > 100, "{wanted:?}");
     let described = described(&(read(REFERENCE) + &PAGES.map(read).concat()));
     let missing: Vec<&String> = wanted.difference(&described).collect();
-    assert!(missing.is_empty(), "{REFERENCE} does not describe {missing:?}");
+    assert!(
+        missing.is_empty(),
+        "{REFERENCE} does not describe {missing:?}"
+    );
 }

@@ -34,12 +34,21 @@ struct Machine {
 
 impl Machine {
     fn new(info: Value) -> Self {
-        let machine = Self { home: tempfile::tempdir().expect("a folder"), requests: Arc::default() };
+        let machine = Self {
+            home: tempfile::tempdir().expect("a folder"),
+            requests: Arc::default(),
+        };
         let socket = machine.home.path().join("engine.sock");
         let listener = UnixListener::bind(&socket).expect("bound");
 
         let meta = json!({"Name": "mock", "Endpoints": {"docker": {"Host": format!("unix://{}", socket.display())}}});
-        machine.write(&format!(".docker/contexts/meta/{:x}/meta.json", Sha256::digest("mock")), &meta.to_string());
+        machine.write(
+            &format!(
+                ".docker/contexts/meta/{:x}/meta.json",
+                Sha256::digest("mock")
+            ),
+            &meta.to_string(),
+        );
         machine.configure(json!({}));
 
         let requests = machine.requests.clone();
@@ -67,63 +76,118 @@ impl Machine {
     fn joinder(&self, args: &[&str], env: &[(&str, &str)]) -> (Option<i32>, String) {
         let home = self.home.path();
         let mut command = Command::new(env!("CARGO_BIN_EXE_joinder"));
-        command.env_clear().env("HOME", home).env("PATH", home.join("bin")).envs(env.iter().copied());
+        command
+            .env_clear()
+            .env("HOME", home)
+            .env("PATH", home.join("bin"))
+            .envs(env.iter().copied());
 
-        let output = command.args(args).current_dir(home).output().expect("joinder starts");
-        (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+        let output = command
+            .args(args)
+            .current_dir(home)
+            .output()
+            .expect("joinder starts");
+        (
+            output.status.code(),
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+        )
     }
 
     /// Lets the program pull [`IMAGE`]; returns its output, and the credentials of each attempt.
     fn pull(&self) -> (String, Vec<Value>) {
         let (_, output) = self.joinder(&["create", "cluster", "--image", IMAGE], &[]);
-        (output, self.take("/images/create").into_iter().map(|request| request.credentials).collect())
+        (
+            output,
+            self.take("/images/create")
+                .into_iter()
+                .map(|request| request.credentials)
+                .collect(),
+        )
     }
 
     fn take(&self, path: &str) -> Vec<Request> {
-        self.requests.lock().expect("not poisoned").drain(..).filter(|request| request.path.ends_with(path)).collect()
+        self.requests
+            .lock()
+            .expect("not poisoned")
+            .drain(..)
+            .filter(|request| request.path.ends_with(path))
+            .collect()
     }
 }
 
 fn read_request(stream: &UnixStream) -> Option<Request> {
     let mut reader = BufReader::new(stream);
-    let head: Vec<String> = reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+    let head: Vec<String> = reader
+        .by_ref()
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty())
+        .collect();
     let path = head.first()?.split([' ', '?']).nth(1)?.to_owned();
 
     let mut body = vec![0; header(&head, "content-length: ").parse().unwrap_or(0)];
     reader.read_exact(&mut body).ok()?;
-    let credentials = URL_SAFE.decode(header(&head, "x-registry-auth: ")).unwrap_or_default();
+    let credentials = URL_SAFE
+        .decode(header(&head, "x-registry-auth: "))
+        .unwrap_or_default();
 
-    let [credentials, body] = [credentials, body].map(|bytes| serde_json::from_slice(&bytes).unwrap_or_default());
-    Some(Request { path, credentials, body })
+    let [credentials, body] =
+        [credentials, body].map(|bytes| serde_json::from_slice(&bytes).unwrap_or_default());
+    Some(Request {
+        path,
+        credentials,
+        body,
+    })
 }
 
 fn header<'a>(head: &'a [String], prefix: &str) -> &'a str {
-    head.iter().find_map(|line| line.strip_prefix(prefix)).unwrap_or_default()
+    head.iter()
+        .find_map(|line| line.strip_prefix(prefix))
+        .unwrap_or_default()
 }
 
 fn serve(mut stream: &UnixStream, info: &Value, requests: &Mutex<Vec<Request>>) {
     // joinder's first connection only tries the socket
-    let Some(request) = read_request(stream) else { return };
+    let Some(request) = read_request(stream) else {
+        return;
+    };
 
     let (status, body) = match request.path.as_str() {
-        path if path.ends_with("/version") => (200, json!({"Version": "20.10.24", "ApiVersion": "1.41"})),
+        path if path.ends_with("/version") => {
+            (200, json!({"Version": "20.10.24", "ApiVersion": "1.41"}))
+        }
         path if path.ends_with("/info") => (200, info.clone()),
-        path if path.ends_with("/networks/bridge") => (200, json!({"Options": {"com.docker.network.driver.mtu": "1380", "other": "1"}})),
+        path if path.ends_with("/networks/bridge") => (
+            200,
+            json!({"Options": {"com.docker.network.driver.mtu": "1380", "other": "1"}}),
+        ),
         path if path.ends_with("/networks/create") => (201, json!({"Id": "1", "Warning": ""})),
         path if path.ends_with("/images/mine/json") => (
             200,
             json!({"Id": "sha256:1", "RepoTags": ["mine:1"], "Config": {"Labels": {"io.joinder.kubernetes": "v1.36.3", "io.joinder.etcd": "3.6.16"}}}),
         ),
         // a registry that repeats what it was sent
-        path if path.ends_with("/images/create") => (500, json!({"message": format!("unauthorized: {}", request.credentials["password"])})),
-        path if ["/containers/json", "/images/json", "/networks"].iter().any(|list| path.ends_with(list)) => (200, json!([])),
+        path if path.ends_with("/images/create") => (
+            500,
+            json!({"message": format!("unauthorized: {}", request.credentials["password"])}),
+        ),
+        path if ["/containers/json", "/images/json", "/networks"]
+            .iter()
+            .any(|list| path.ends_with(list)) =>
+        {
+            (200, json!([]))
+        }
         path if path.ends_with("/volumes") => (200, json!({"Volumes": []})),
         _ => (404, json!({"message": "not found"})),
     };
     requests.lock().expect("not poisoned").push(request);
 
     let body = body.to_string();
-    let _ = write!(stream, "HTTP/1.1 {status} Mock\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+    let _ = write!(
+        stream,
+        "HTTP/1.1 {status} Mock\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
 }
 
 #[test]
@@ -131,19 +195,29 @@ fn the_doctor_names_the_engine_of_the_current_context() {
     let machine = Machine::new(json!({}));
 
     let (_, output) = machine.joinder(&["doctor"], &[]);
-    assert!(output.contains("Docker 20.10.24") && output.contains("engine.sock (from the current Docker context \"mock\")"), "{output}");
+    assert!(
+        output.contains("Docker 20.10.24")
+            && output.contains("engine.sock (from the current Docker context \"mock\")"),
+        "{output}"
+    );
 
     fs::remove_file(machine.home.path().join("engine.sock")).expect("removed");
     let (code, output) = machine.joinder(&["get", "clusters"], &[]);
     assert_eq!(code, Some(4));
-    assert!(output.contains("context \"mock\"") && output.contains("docker context use default"), "{output}");
+    assert!(
+        output.contains("context \"mock\"") && output.contains("docker context use default"),
+        "{output}"
+    );
 }
 
 #[test]
 fn a_stored_login_is_sent_first_and_never_shown() {
     let machine = Machine::new(json!({}));
     let reply = json!({"Username": "me", "Secret": PASSWORD});
-    machine.write("bin/docker-credential-test", &format!("#!/bin/sh\nread -r host\n[ \"$host\" = registry.test ] && echo '{reply}'\n"));
+    machine.write(
+        "bin/docker-credential-test",
+        &format!("#!/bin/sh\nread -r host\n[ \"$host\" = registry.test ] && echo '{reply}'\n"),
+    );
 
     for config in [
         json!({"auths": {"registry.test": {"auth": STANDARD.encode(format!("me:{PASSWORD}"))}}}),
@@ -153,58 +227,120 @@ fn a_stored_login_is_sent_first_and_never_shown() {
         machine.configure(config.clone());
         let (output, sent) = machine.pull();
 
-        assert_eq!((&sent[0]["username"], &sent[0]["password"]), (&json!("me"), &json!(PASSWORD)), "{config}");
-        assert_eq!(sent[1..], [Value::Null], "a refused login is not repeated, and a public image needs none");
-        assert!(output.contains("to log in: docker login registry.test") && !output.contains("s3cret"), "{output}");
+        assert_eq!(
+            (&sent[0]["username"], &sent[0]["password"]),
+            (&json!("me"), &json!(PASSWORD)),
+            "{config}"
+        );
+        assert_eq!(
+            sent[1..],
+            [Value::Null],
+            "a refused login is not repeated, and a public image needs none"
+        );
+        assert!(
+            output.contains("to log in: docker login registry.test") && !output.contains("s3cret"),
+            "{output}"
+        );
     }
 }
 
 #[test]
 fn without_a_usable_login_the_pull_is_anonymous() {
     let machine = Machine::new(json!({}));
-    machine.write("bin/docker-credential-broken", "#!/bin/sh\nread -r host\necho s3cret\nexit 1\n");
-    machine.write("bin/docker-credential-empty", "#!/bin/sh\nread -r host\necho credentials not found in native keychain\nexit 1\n");
+    machine.write(
+        "bin/docker-credential-broken",
+        "#!/bin/sh\nread -r host\necho s3cret\nexit 1\n",
+    );
+    machine.write(
+        "bin/docker-credential-empty",
+        "#!/bin/sh\nread -r host\necho credentials not found in native keychain\nexit 1\n",
+    );
 
     for (config, reason) in [
-        (json!({"auths": {"other.test": {"auth": STANDARD.encode("me:s3cret")}}}), "you are not logged in"),
+        (
+            json!({"auths": {"other.test": {"auth": STANDARD.encode("me:s3cret")}}}),
+            "you are not logged in",
+        ),
         (json!({"credsStore": "empty"}), "you are not logged in"),
-        (json!({"credsStore": "missing"}), "config.json cannot be started"),
+        (
+            json!({"credsStore": "missing"}),
+            "config.json cannot be started",
+        ),
         (json!({"credsStore": "broken"}), "config.json has failed"),
-        (json!({"auths": {"registry.test": {"auth": "s3cret!"}}}), "config.json cannot be read"),
+        (
+            json!({"auths": {"registry.test": {"auth": "s3cret!"}}}),
+            "config.json cannot be read",
+        ),
     ] {
         machine.configure(config);
         let (output, sent) = machine.pull();
 
         assert_eq!(sent, [Value::Null], "{reason}");
-        assert!(output.contains(reason) && !output.contains("s3cret"), "{output}");
+        assert!(
+            output.contains(reason) && !output.contains("s3cret"),
+            "{output}"
+        );
     }
 }
 
 #[test]
 fn the_network_gets_the_mtu_of_the_default_bridge() {
     let machine = Machine::new(json!({}));
-    let (_, output) = machine.joinder(&["create", "cluster", "--image", "mine", "--nodes-only"], &[]);
+    let (_, output) = machine.joinder(
+        &["create", "cluster", "--image", "mine", "--nodes-only"],
+        &[],
+    );
 
-    let options: Vec<Value> = machine.take("/networks/create").iter().map(|request| request.body["Options"].clone()).collect();
-    assert_eq!(options, [json!({"com.docker.network.driver.mtu": "1380"})], "{output}");
+    let options: Vec<Value> = machine
+        .take("/networks/create")
+        .iter()
+        .map(|request| request.body["Options"].clone())
+        .collect();
+    assert_eq!(
+        options,
+        [json!({"com.docker.network.driver.mtu": "1380"})],
+        "{output}"
+    );
 }
 
 #[test]
 fn an_engine_that_cannot_work_is_refused_before_the_pull() {
     for (info, problem) in [
-        (json!({"KernelVersion": "6.12.0-linuxkit"}), "its kernel is 6.12.0-linuxkit"),
-        (json!({"CgroupVersion": "2", "CgroupDriver": "none"}), "cgroups: v2, driver none"),
+        (
+            json!({"KernelVersion": "6.12.0-linuxkit"}),
+            "its kernel is 6.12.0-linuxkit",
+        ),
+        (
+            json!({"CgroupVersion": "2", "CgroupDriver": "none"}),
+            "cgroups: v2, driver none",
+        ),
     ] {
         let machine = Machine::new(info);
 
-        for args in [&["run", "join/first"][..], &["create", "cluster"], &["qualify", "v1.37.0", "--against", "v1.36.4"]] {
+        for args in [
+            &["run", "join/first"][..],
+            &["create", "cluster"],
+            &["qualify", "v1.37.0", "--against", "v1.36.4"],
+        ] {
             let (code, output) = machine.joinder(args, &[]);
-            assert_eq!((code, output.matches("error: ").count()), (Some(4), 1), "{output}");
-            assert!(output.contains(problem) && output.contains("fix: ") && output.contains("JOINDER_SKIP_PREFLIGHT=1"), "{output}");
+            assert_eq!(
+                (code, output.matches("error: ").count()),
+                (Some(4), 1),
+                "{output}"
+            );
+            assert!(
+                output.contains(problem)
+                    && output.contains("fix: ")
+                    && output.contains("JOINDER_SKIP_PREFLIGHT=1"),
+                "{output}"
+            );
             assert!(machine.take("/create").is_empty(), "{args:?}");
         }
 
-        machine.joinder(&["create", "cluster", "--image", IMAGE], &[("JOINDER_SKIP_PREFLIGHT", "1")]);
+        machine.joinder(
+            &["create", "cluster", "--image", IMAGE],
+            &[("JOINDER_SKIP_PREFLIGHT", "1")],
+        );
         assert_eq!(machine.take("/images/create").len(), 1);
     }
 }
@@ -213,21 +349,48 @@ fn an_engine_that_cannot_work_is_refused_before_the_pull() {
 fn scripts_choose_the_engine_that_joinder_chooses() {
     let dir = tempfile::tempdir().expect("a folder");
     for name in ["current", "other"] {
-        let context = dir.path().join(format!("contexts/meta/{:x}", Sha256::digest(name)));
-        let meta = format!(r#"{{"Name":"{name}","Endpoints":{{"docker":{{"Host":"unix:///nonexistent/{name}.sock"}}}}}}"#);
+        let context = dir
+            .path()
+            .join(format!("contexts/meta/{:x}", Sha256::digest(name)));
+        let meta = format!(
+            r#"{{"Name":"{name}","Endpoints":{{"docker":{{"Host":"unix:///nonexistent/{name}.sock"}}}}}}"#
+        );
         fs::create_dir_all(&context).expect("made");
         fs::write(context.join("meta.json"), meta).expect("written");
     }
-    fs::write(dir.path().join("config.json"), "{\n\t\"currentContext\": \"current\"\n}").expect("written");
+    fs::write(
+        dir.path().join("config.json"),
+        "{\n\t\"currentContext\": \"current\"\n}",
+    )
+    .expect("written");
 
-    for (host, context, socket) in [("", "", "current"), ("", "other", "other"), ("unix:///nonexistent/host.sock", "other", "host")] {
-        let env = [("DOCKER_HOST", Path::new(host)), ("DOCKER_CONTEXT", Path::new(context)), ("DOCKER_CONFIG", dir.path())];
+    for (host, context, socket) in [
+        ("", "", "current"),
+        ("", "other", "other"),
+        ("unix:///nonexistent/host.sock", "other", "host"),
+    ] {
+        let env = [
+            ("DOCKER_HOST", Path::new(host)),
+            ("DOCKER_CONTEXT", Path::new(context)),
+            ("DOCKER_CONFIG", dir.path()),
+        ];
         let address = format!("unix:///nonexistent/{socket}.sock");
 
-        let script = Command::new("bash").args(["-c", ". scripts/lib.sh; printf %s \"$SOCKET\""]).envs(env).output().expect("bash starts");
+        let script = Command::new("bash")
+            .args(["-c", ". scripts/lib.sh; printf %s \"$SOCKET\""])
+            .envs(env)
+            .output()
+            .expect("bash starts");
         assert_eq!(String::from_utf8_lossy(&script.stdout), address);
 
-        let joinder = Command::new(env!("CARGO_BIN_EXE_joinder")).args(["get", "clusters"]).envs(env).output().expect("joinder starts");
-        assert!(String::from_utf8_lossy(&joinder.stderr).contains(&address), "{joinder:?}");
+        let joinder = Command::new(env!("CARGO_BIN_EXE_joinder"))
+            .args(["get", "clusters"])
+            .envs(env)
+            .output()
+            .expect("joinder starts");
+        assert!(
+            String::from_utf8_lossy(&joinder.stderr).contains(&address),
+            "{joinder:?}"
+        );
     }
 }

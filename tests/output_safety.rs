@@ -33,24 +33,50 @@ impl Project {
             .args(args)
             .current_dir(&self.0)
             .env("DOCKER_HOST", "unix:///nonexistent/engine.sock")
-            .envs([("GITHUB_ACTIONS", "true"), ("GITHUB_STEP_SUMMARY", "out/summary.md"), ("GITHUB_TOKEN", PROCESS_SECRET)])
+            .envs([
+                ("GITHUB_ACTIONS", "true"),
+                ("GITHUB_STEP_SUMMARY", "out/summary.md"),
+                ("GITHUB_TOKEN", PROCESS_SECRET),
+            ])
             .output()
             .expect("joinder starts");
 
         let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
-        Output { code: output.status.code(), text: format!("{stdout}{}", String::from_utf8_lossy(&output.stderr)), stdout }
+        Output {
+            code: output.status.code(),
+            text: format!("{stdout}{}", String::from_utf8_lossy(&output.stderr)),
+            stdout,
+        }
     }
 
     /// Runs `w.yaml`, which must fail, and returns what was printed.
     fn run_failing(&self, options: &[&str]) -> String {
-        let output = self.joinder(&[&["run", "w.yaml", "-v", "--artifacts", "out", "--ledger", "out/ledger"], options].concat());
+        let output = self.joinder(
+            &[
+                &[
+                    "run",
+                    "w.yaml",
+                    "-v",
+                    "--artifacts",
+                    "out",
+                    "--ledger",
+                    "out/ledger",
+                ],
+                options,
+            ]
+            .concat(),
+        );
         assert_eq!(output.code, Some(100), "{}", output.text);
         output.text
     }
 
     /// What the three forms of `report` print.
     fn reports(&self) -> String {
-        let forms: [&[&str]; 3] = [&["report", "out"], &["report", "out", "--issue"], &["report", "--rounds", "out/ledger"]];
+        let forms: [&[&str]; 3] = [
+            &["report", "out"],
+            &["report", "out", "--issue"],
+            &["report", "--rounds", "out/ledger"],
+        ];
         let outputs = forms.map(|args| self.joinder(args));
         assert!(outputs.iter().all(|output| output.code == Some(0)));
         outputs.map(|output| output.text).concat()
@@ -60,7 +86,9 @@ impl Project {
 /// The names and contents of all files below a path.
 fn read_all(path: &Path) -> String {
     let contents = match fs::read_dir(path) {
-        Ok(entries) => entries.map(|entry| read_all(&entry.expect("an entry").path())).collect(),
+        Ok(entries) => entries
+            .map(|entry| read_all(&entry.expect("an entry").path()))
+            .collect(),
         Err(_) => fs::read_to_string(path).expect("a text file"),
     };
     format!("{}\n{contents}\n", path.display())
@@ -69,7 +97,11 @@ fn read_all(path: &Path) -> String {
 fn assert_masked(text: &str, secrets: &[&str]) {
     assert!(text.contains("[redacted]"), "{text}");
     for secret in secrets {
-        assert_eq!(text.lines().find(|line| line.contains(secret)), None, "{secret}");
+        assert_eq!(
+            text.lines().find(|line| line.contains(secret)),
+            None,
+            "{secret}"
+        );
     }
 }
 
@@ -87,16 +119,35 @@ tasks:
 "#
     ));
     let token_var = format!("v={TOKEN}");
-    let vars = ["--var", &token_var, "--var", "dbPassword=it's from-a-var-17"];
+    let vars = [
+        "--var",
+        &token_var,
+        "--var",
+        "dbPassword=it's from-a-var-17",
+    ];
 
     let mut text = project.run_failing(&[&vars[..], &["--repeat", "2"]].concat());
     text += &read_all(&project.0.path().join("out"));
     text += &project.reports();
-    text += &project.joinder(&[&["run", "w.yaml", "--dry-run"], &vars[..]].concat()).text;
+    text += &project
+        .joinder(&[&["run", "w.yaml", "--dry-run"], &vars[..]].concat())
+        .text;
     text += &project.joinder(&["run", "w.yaml", "--var", TOKEN]).text;
 
-    assert_masked(&text, &[TOKEN, CERTIFICATE_KEY, PROCESS_SECRET, "from-the-file", "from-a-var"]);
-    assert!(text.contains("got [redacted] [redacted] [redacted] [redacted] true 16"), "the command has the real values");
+    assert_masked(
+        &text,
+        &[
+            TOKEN,
+            CERTIFICATE_KEY,
+            PROCESS_SECRET,
+            "from-the-file",
+            "from-a-var",
+        ],
+    );
+    assert!(
+        text.contains("got [redacted] [redacted] [redacted] [redacted] true 16"),
+        "the command has the real values"
+    );
 }
 
 #[test]
@@ -105,22 +156,43 @@ fn secrets_in_an_unmasked_record_are_not_reported() {
     project.run_failing(&["--var", "v=FIRST", "--var", "dbPassword=OTHER"]);
     for file in ["out/events.jsonl", "out/ledger"] {
         let path = project.0.path().join(file);
-        let text = fs::read_to_string(&path).expect("recorded").replace("FIRST", TOKEN).replace("OTHER", "recorded-17");
+        let text = fs::read_to_string(&path)
+            .expect("recorded")
+            .replace("FIRST", TOKEN)
+            .replace("OTHER", "recorded-17");
         fs::write(path, text.replace("exit status 1", "refused recorded-17")).expect("written");
     }
 
     let text = project.reports() + &read_all(&project.0.path().join("out/report.html"));
 
     assert_masked(&text, &[TOKEN, "recorded-17"]);
-    assert_eq!(project.joinder(&["run", "--list", "--rerun-failed", "out"]).code, Some(0), "the record has the values");
+    assert_eq!(
+        project
+            .joinder(&["run", "--list", "--rerun-failed", "out"])
+            .code,
+        Some(0),
+        "the record has the values"
+    );
 }
 
 #[test]
 fn secret_matrix_values_are_not_listed() {
-    let project = Project::new("{version: 2, matrix: {apiToken: [matrix-17a, matrix-17b]}, tasks: [{name: a, cmd: 'true'}]}");
+    let project = Project::new(
+        "{version: 2, matrix: {apiToken: [matrix-17a, matrix-17b]}, tasks: [{name: a, cmd: 'true'}]}",
+    );
 
-    for options in [&["--list", "-o", "wide"][..], &["--list", "-o", "json"], &["--list", "-o", "yaml"], &["--dry-run"]] {
-        assert_masked(&project.joinder(&[&["run", "w.yaml"], options].concat()).text, &["matrix-17"]);
+    for options in [
+        &["--list", "-o", "wide"][..],
+        &["--list", "-o", "json"],
+        &["--list", "-o", "yaml"],
+        &["--dry-run"],
+    ] {
+        assert_masked(
+            &project
+                .joinder(&[&["run", "w.yaml"], options].concat())
+                .text,
+            &["matrix-17"],
+        );
     }
 }
 
@@ -132,24 +204,49 @@ fn a_masked_variable_must_be_given_again_for_a_rerun() {
 
     let refused = project.joinder(&["run", "--list", "--rerun-failed", "out"]);
 
-    assert!(refused.code == Some(2) && refused.text.contains("give it again with --var v=VALUE"), "{}", refused.text);
-    assert_eq!(project.joinder(&["run", "--list", "--rerun-failed", "out", "--var", &var]).code, Some(0));
+    assert!(
+        refused.code == Some(2) && refused.text.contains("give it again with --var v=VALUE"),
+        "{}",
+        refused.text
+    );
+    assert_eq!(
+        project
+            .joinder(&["run", "--list", "--rerun-failed", "out", "--var", &var])
+            .code,
+        Some(0)
+    );
 }
 
 #[test]
 fn the_command_in_an_issue_is_that_of_the_terminal_and_passes_the_same_value() {
-    for value in ["v=`;touch PWN;`", "v=x\n\n# heading\n```", "v=👩\u{200d}🎨\t##[error] (https://a.example)"] {
+    for value in [
+        "v=`;touch PWN;`",
+        "v=x\n\n# heading\n```",
+        "v=👩\u{200d}🎨\t##[error] (https://a.example)",
+    ] {
         let project = Project::new(FAILS);
         let terminal = project.run_failing(&["--var", value]);
-        let command = terminal.lines().find_map(|line| line.trim_start().strip_prefix("again ")).expect("a command").trim_start();
+        let command = terminal
+            .lines()
+            .find_map(|line| line.trim_start().strip_prefix("again "))
+            .expect("a command")
+            .trim_start();
 
         let issue = project.joinder(&["report", "out", "--issue"]).stdout;
         for markdown in [issue, read_all(&project.0.path().join("out/summary.md"))] {
-            assert!(markdown.contains(&format!("```\n{command}\n```")) && !markdown.contains("\n# heading"), "{markdown}");
+            assert!(
+                markdown.contains(&format!("```\n{command}\n```"))
+                    && !markdown.contains("\n# heading"),
+                "{markdown}"
+            );
         }
 
         let script = format!("joinder() {{ printf %s \"$4\"; }}; {command}");
-        let pasted = Command::new("bash").args(["-c", &script]).current_dir(&project.0).output().expect("bash starts");
+        let pasted = Command::new("bash")
+            .args(["-c", &script])
+            .current_dir(&project.0)
+            .output()
+            .expect("bash starts");
         assert_eq!(String::from_utf8_lossy(&pasted.stdout), value);
     }
 }
@@ -170,7 +267,13 @@ fn no_text_of_a_user_is_a_command_for_github_or_the_terminal() {
         &["report", "x\r::error::user\x1b[2J"],
     ] {
         let text = project.joinder(args).text;
-        let is_command = |line: &str| line.trim_start().starts_with("::error::") || line.contains("##[");
-        assert!(text.contains("user") && !text.split(['\n', '\r']).any(is_command) && !text.contains('\x1b'), "{args:?}: {text}");
+        let is_command =
+            |line: &str| line.trim_start().starts_with("::error::") || line.contains("##[");
+        assert!(
+            text.contains("user")
+                && !text.split(['\n', '\r']).any(is_command)
+                && !text.contains('\x1b'),
+            "{args:?}: {text}"
+        );
     }
 }

@@ -49,7 +49,11 @@ The keys of a [workflow](../workflows.md). A duration has its unit, as `500ms`, 
 fn the_page_of_the_file_says_what_the_sources_say() {
     let types = language::types();
     let defs = &types["$defs"];
-    let steps = defs["Task"]["oneOf"].as_array().expect("steps").iter().filter_map(|way| way["required"][0].as_str());
+    let steps = defs["Task"]["oneOf"]
+        .as_array()
+        .expect("steps")
+        .iter()
+        .filter_map(|way| way["required"][0].as_str());
     let mut task = defs["Task"].clone();
     let keys = task["properties"].as_object_mut().expect("keys");
     // `args` and `dir` belong to the step `cmd`
@@ -57,8 +61,9 @@ fn the_page_of_the_file_says_what_the_sources_say() {
         keys.remove(key);
     }
     task["oneOf"] = json!([]);
-    let tables =
-        language::table(&types, defs) + "\nKeys of a task in `tasks`, next to its [step](steps.md):\n" + &language::table(&task, defs);
+    let tables = language::table(&types, defs)
+        + "\nKeys of a task in `tasks`, next to its [step](steps.md):\n"
+        + &language::table(&task, defs);
     up_to_date(FILE, &format!("{FILE_HEAD}{tables}"));
 }
 
@@ -66,18 +71,37 @@ fn the_page_of_the_file_says_what_the_sources_say() {
 fn the_page_of_steps_says_what_the_sources_say() {
     let types = language::types();
     let steps = types["$defs"]["Task"]["oneOf"].as_array().expect("steps");
-    let keys: Vec<&str> =
-        steps.iter().filter_map(|way| way["required"][0].as_str()).filter(|key| !matches!(*key, "import" | "expect")).collect();
-    let list: Vec<String> = keys.iter().map(|key| format!("[`{key}`](#{key})")).collect();
-    up_to_date(STEPS, &format!("{HEAD}\n{}\n{}", list.join(" · "), language::sections(&types, "Task", &keys)));
+    let keys: Vec<&str> = steps
+        .iter()
+        .filter_map(|way| way["required"][0].as_str())
+        .filter(|key| !matches!(*key, "import" | "expect"))
+        .collect();
+    let list: Vec<String> = keys
+        .iter()
+        .map(|key| format!("[`{key}`](#{key})"))
+        .collect();
+    up_to_date(
+        STEPS,
+        &format!(
+            "{HEAD}\n{}\n{}",
+            list.join(" · "),
+            language::sections(&types, "Task", &keys)
+        ),
+    );
 }
 
 #[test]
 fn the_page_of_expectations_says_what_the_sources_say() {
     let keys = Expectations::KEYS;
-    let list: Vec<String> = keys.iter().map(|key| format!("[`{key}`](#{})", key.to_lowercase())).collect();
+    let list: Vec<String> = keys
+        .iter()
+        .map(|key| format!("[`{key}`](#{})", key.to_lowercase()))
+        .collect();
     let sections = language::sections(&language::types(), "Expectations", keys);
-    up_to_date(EXPECTATIONS, &format!("{EXPECTATIONS_HEAD}\n{}\n{sections}", list.join(" · ")));
+    up_to_date(
+        EXPECTATIONS,
+        &format!("{EXPECTATIONS_HEAD}\n{}\n{sections}", list.join(" · ")),
+    );
 }
 
 #[test]
@@ -85,14 +109,32 @@ fn the_page_of_faults_says_what_the_sources_say() {
     let types = language::types();
     let defs = &types["$defs"];
     let ways = defs["Action"]["oneOf"].as_array().expect("faults");
-    let keys: Vec<&str> = ways.iter().filter_map(|way| way["required"][0].as_str()).collect();
-    let list: Vec<String> = keys.iter().map(|key| format!("[`{key}`](#{})", key.to_lowercase())).collect();
-    let (fault, trigger) = (language::table(&defs["Fault"], defs), language::table(&defs["Trigger"], defs));
+    let keys: Vec<&str> = ways
+        .iter()
+        .filter_map(|way| way["required"][0].as_str())
+        .collect();
+    let list: Vec<String> = keys
+        .iter()
+        .map(|key| format!("[`{key}`](#{})", key.to_lowercase()))
+        .collect();
+    let (fault, trigger) = (
+        language::table(&defs["Fault"], defs),
+        language::table(&defs["Trigger"], defs),
+    );
     let sections = language::sections(&types, "Action", &keys);
-    up_to_date(FAULTS, &format!("{FAULTS_HEAD}{fault}\nKeys of `do`: {}\n\n## Triggers\n{trigger}{sections}", list.join(" · ")));
+    up_to_date(
+        FAULTS,
+        &format!(
+            "{FAULTS_HEAD}{fault}\nKeys of `do`: {}\n\n## Triggers\n{trigger}{sections}",
+            list.join(" · ")
+        ),
+    );
 }
 
-#[expect(clippy::disallowed_methods, reason = "a test is told by its environment to write")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a test is told by its environment to write"
+)]
 fn up_to_date(page: &str, text: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(page);
     if std::env::var_os("JOINDER_UPDATE").is_some() {
@@ -100,5 +142,8 @@ fn up_to_date(page: &str, text: &str) {
         std::fs::write(&path, text).expect("written");
     }
     let there = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(there == text, "{page} is out of date: JOINDER_UPDATE=1 cargo test --test reference");
+    assert!(
+        there == text,
+        "{page} is out of date: JOINDER_UPDATE=1 cargo test --test reference"
+    );
 }

@@ -28,7 +28,12 @@ impl Groups {
     /// Moves this process out of the node's root cgroup, where it ends up if it starts at the same time as systemd. With a process
     /// there, cgroup v2 does not let systemd use any controller (kubernetes-sigs/kind#2409).
     pub(super) fn leave_root(&self, proc: &Proc) {
-        if self.unified() && proc.groups(std::process::id()).iter().any(|group| group.path == Path::new("/")) {
+        if self.unified()
+            && proc
+                .groups(std::process::id())
+                .iter()
+                .any(|group| group.path == Path::new("/"))
+        {
             let own = self.root.join("joinder");
             // this fails while the cgroups are read-only: before systemd starts, which moves all processes itself, and with etcd alone
             let _ = create_dir_all(&own).and_then(|()| write(own.join("cgroup.procs"), "0"));
@@ -37,7 +42,11 @@ impl Groups {
 
     /// What all processes in the node have used.
     pub(super) fn node(&self, proc: &Proc) -> Result<Usage, String> {
-        let mut usage = if self.unified() { self.second(Path::new(""))? } else { self.first(|_| Some(PathBuf::new()))? };
+        let mut usage = if self.unified() {
+            self.second(Path::new(""))?
+        } else {
+            self.first(|_| Some(PathBuf::new()))?
+        };
         (usage.net_received, usage.net_sent) = proc.network();
         Ok(usage)
     }
@@ -46,14 +55,19 @@ impl Groups {
     /// of its process are used.
     pub(super) fn component(&self, proc: &Proc, of: &Component) -> Usage {
         let groups = proc.groups(of.pid);
-        let own = groups.iter().find(|group| group.controllers.is_empty() || group.controllers == "name=systemd").map(|g| &g.path);
+        let own = groups
+            .iter()
+            .find(|group| group.controllers.is_empty() || group.controllers == "name=systemd")
+            .map(|g| &g.path);
         let own = own.filter(|path| path.as_os_str() != "/").cloned();
         let below = |path: &Path| path.strip_prefix("/").unwrap_or(path).to_owned();
         let seen = match (&own, self.unified()) {
             (None, _) => Err(String::new()),
             (Some(own), true) => self.second(&below(own)),
             (Some(own), false) => self.first(|controller| {
-                let group = groups.iter().find(|g| g.controllers.split(',').any(|c| c == controller))?;
+                let group = groups
+                    .iter()
+                    .find(|g| g.controllers.split(',').any(|c| c == controller))?;
                 (&group.path == own).then(|| below(own))
             }),
         };
@@ -63,7 +77,8 @@ impl Groups {
             usage.cpu_us = process.cpu_us;
         }
         if usage.memory == 0 {
-            (usage.memory, usage.rss, usage.working_set) = (process.memory, process.rss, process.working_set);
+            (usage.memory, usage.rss, usage.working_set) =
+                (process.memory, process.rss, process.working_set);
         }
         if usage.memory_peak == 0 {
             usage.memory_peak = process.memory_peak;
@@ -90,7 +105,8 @@ impl Groups {
             memory,
             memory_peak: number(&dir.join("memory.peak")).unwrap_or(0),
             rss: field(&stat, "anon").unwrap_or(0),
-            working_set: field(&stat, "inactive_file").map_or(0, |idle| memory.saturating_sub(idle)),
+            working_set: field(&stat, "inactive_file")
+                .map_or(0, |idle| memory.saturating_sub(idle)),
             io_read: sum(&io, "rbytes="),
             io_write: sum(&io, "wbytes="),
             ..Usage::default()
@@ -99,20 +115,36 @@ impl Groups {
 
     /// cgroup v1: each controller has its own folder; `group` returns the path of the cgroup in it, if there is one.
     fn first(&self, group: impl Fn(&str) -> Option<PathBuf>) -> Result<Usage, String> {
-        let at = |controller: &str, file: &str| group(controller).map(|group| self.root.join(controller).join(group).join(file));
-        let cpu = at("cpuacct", "cpuacct.usage").map(|path| number(&path)).transpose()?;
-        let memory = at("memory", "memory.usage_in_bytes").map(|path| number(&path)).transpose()?.unwrap_or(0);
+        let at = |controller: &str, file: &str| {
+            group(controller).map(|group| self.root.join(controller).join(group).join(file))
+        };
+        let cpu = at("cpuacct", "cpuacct.usage")
+            .map(|path| number(&path))
+            .transpose()?;
+        let memory = at("memory", "memory.usage_in_bytes")
+            .map(|path| number(&path))
+            .transpose()?
+            .unwrap_or(0);
         let peak = at("memory", "memory.max_usage_in_bytes").and_then(|path| number(&path).ok());
-        let stat = at("memory", "memory.stat").and_then(|path| text(&path).ok()).unwrap_or_default();
-        let io = |file| at("blkio", file).and_then(|path| text(&path).ok()).filter(|text| text.trim() != "Total 0");
-        let io = io("blkio.throttle.io_service_bytes_recursive").or_else(|| io("blkio.throttle.io_service_bytes")).unwrap_or_default();
+        let stat = at("memory", "memory.stat")
+            .and_then(|path| text(&path).ok())
+            .unwrap_or_default();
+        let io = |file| {
+            at("blkio", file)
+                .and_then(|path| text(&path).ok())
+                .filter(|text| text.trim() != "Total 0")
+        };
+        let io = io("blkio.throttle.io_service_bytes_recursive")
+            .or_else(|| io("blkio.throttle.io_service_bytes"))
+            .unwrap_or_default();
         Ok(Usage {
             cpu_us: cpu.unwrap_or(0) / 1_000,
             memory,
             memory_peak: peak.unwrap_or(0),
             // the `total_` fields include the cgroups below
             rss: field(&stat, "total_rss").unwrap_or(0),
-            working_set: field(&stat, "total_inactive_file").map_or(0, |idle| memory.saturating_sub(idle)),
+            working_set: field(&stat, "total_inactive_file")
+                .map_or(0, |idle| memory.saturating_sub(idle)),
             io_read: operations(&io, "Read"),
             io_write: operations(&io, "Write"),
             ..Usage::default()
@@ -125,17 +157,28 @@ fn text(path: &Path) -> Result<String, String> {
 }
 
 fn number(path: &Path) -> Result<u64, String> {
-    text(path)?.trim().parse().map_err(|e| format!("{}: {e}", path.display()))
+    text(path)?
+        .trim()
+        .parse()
+        .map_err(|e| format!("{}: {e}", path.display()))
 }
 
 /// The number after a name at the beginning of a line.
 fn field(text: &str, name: &str) -> Option<u64> {
-    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok())
+    text.lines().find_map(|line| {
+        line.strip_prefix(name)?
+            .strip_prefix(' ')?
+            .trim()
+            .parse()
+            .ok()
+    })
 }
 
 /// `8:0 rbytes=1 wbytes=2 …`, one line a disk.
 fn sum(text: &str, name: &str) -> u64 {
-    text.split_whitespace().filter_map(|word| word.strip_prefix(name)?.parse::<u64>().ok()).sum()
+    text.split_whitespace()
+        .filter_map(|word| word.strip_prefix(name)?.parse::<u64>().ok())
+        .sum()
 }
 
 /// `8:0 Read 1`, one line a disk and operation.
@@ -157,23 +200,53 @@ mod tests {
         ("cg/cpuacct/cpuacct.usage", "1500000\n"),
         ("cg/memory/memory.usage_in_bytes", "4096\n"),
         ("cg/memory/memory.max_usage_in_bytes", "8192\n"),
-        ("cg/memory/memory.stat", "cache 1\nrss 1\ninactive_file 1\ntotal_rss 2048\ntotal_inactive_file 1024\n"),
-        ("cg/blkio/blkio.throttle.io_service_bytes_recursive", "8:0 Read 10\n8:0 Write 20\n8:16 Read 1\n8:0 Total 30\nTotal 31\n"),
-        ("cg/cpuacct/kubepods.slice/e.scope/cpuacct.usage", "500000\n"),
-        ("cg/memory/kubepods.slice/e.scope/memory.usage_in_bytes", "1000\n"),
-        ("cg/memory/kubepods.slice/e.scope/memory.stat", "total_rss 600\ntotal_inactive_file 300\n"),
-        ("cg/blkio/kubepods.slice/e.scope/blkio.throttle.io_service_bytes_recursive", "Total 0\n"),
-        ("cg/memory/system.slice/kubelet.service/memory.usage_in_bytes", "3000\n"),
+        (
+            "cg/memory/memory.stat",
+            "cache 1\nrss 1\ninactive_file 1\ntotal_rss 2048\ntotal_inactive_file 1024\n",
+        ),
+        (
+            "cg/blkio/blkio.throttle.io_service_bytes_recursive",
+            "8:0 Read 10\n8:0 Write 20\n8:16 Read 1\n8:0 Total 30\nTotal 31\n",
+        ),
+        (
+            "cg/cpuacct/kubepods.slice/e.scope/cpuacct.usage",
+            "500000\n",
+        ),
+        (
+            "cg/memory/kubepods.slice/e.scope/memory.usage_in_bytes",
+            "1000\n",
+        ),
+        (
+            "cg/memory/kubepods.slice/e.scope/memory.stat",
+            "total_rss 600\ntotal_inactive_file 300\n",
+        ),
+        (
+            "cg/blkio/kubepods.slice/e.scope/blkio.throttle.io_service_bytes_recursive",
+            "Total 0\n",
+        ),
+        (
+            "cg/memory/system.slice/kubelet.service/memory.usage_in_bytes",
+            "3000\n",
+        ),
         ("proc/379/comm", "etcd\n"),
-        ("proc/379/stat", "379 (etcd) S 179 379 379 0 -1 4194560 8379 0 5 0 45 25 0 0 20 0 10 0 1595388 1 1 1\n"),
+        (
+            "proc/379/stat",
+            "379 (etcd) S 179 379 379 0 -1 4194560 8379 0 5 0 45 25 0 0 20 0 10 0 1595388 1 1 1\n",
+        ),
         (
             "proc/379/cgroup",
             "4:memory:/kubepods.slice/e.scope\n3:blkio:/kubepods.slice/e.scope\n2:cpuacct:/kubepods.slice/e.scope\n1:name=systemd:/kubepods.slice/e.scope\n0::/kubepods.slice/e.scope\n",
         ),
         ("proc/379/io", "rchar: 9\nread_bytes: 7\nwrite_bytes: 70\n"),
-        ("proc/379/status", "VmHWM:\t    5 kB\nVmRSS:\t    4 kB\nRssAnon:\t    3 kB\n"),
+        (
+            "proc/379/status",
+            "VmHWM:\t    5 kB\nVmRSS:\t    4 kB\nRssAnon:\t    3 kB\n",
+        ),
         ("proc/526/comm", "kubelet\n"),
-        ("proc/526/stat", "526 (kubelet) S 1 526 526 0 -1 4194560 7734 1899 0 0 9 7 1 0 20 0 11 0 1595882 1 1 1\n"),
+        (
+            "proc/526/stat",
+            "526 (kubelet) S 1 526 526 0 -1 4194560 7734 1899 0 0 9 7 1 0 20 0 11 0 1595882 1 1 1\n",
+        ),
         (
             "proc/526/cgroup",
             "4:memory:/system.slice/kubelet.service\n3:blkio:/system.slice\n2:cpuacct:/\n1:name=systemd:/system.slice/kubelet.service\n0::/system.slice/kubelet.service\n",
@@ -187,27 +260,66 @@ mod tests {
     /// The same amounts in cgroup v2, written by the kernel's documentation; not copied from a real machine.
     const SECOND: &[(&str, &str)] = &[
         ("cg/cgroup.controllers", "cpuset cpu io memory pids\n"),
-        ("cg/cpu.stat", "usage_usec 1500\nuser_usec 1000\nsystem_usec 500\n"),
+        (
+            "cg/cpu.stat",
+            "usage_usec 1500\nuser_usec 1000\nsystem_usec 500\n",
+        ),
         ("cg/memory.current", "4096\n"),
         ("cg/memory.peak", "8192\n"),
-        ("cg/memory.stat", "anon 2048\nfile 2048\ninactive_anon 5\ninactive_file 1024\n"),
-        ("cg/io.stat", "8:0 rbytes=10 wbytes=20 rios=1 wios=2 dbytes=0 dios=0\n8:16 rbytes=1 wbytes=0 rios=1 wios=0 dbytes=0 dios=0\n"),
-        ("cg/kubelet.slice/kubepods.slice/e.scope/cpu.stat", "usage_usec 500\n"),
-        ("cg/kubelet.slice/kubepods.slice/e.scope/memory.current", "1000\n"),
-        ("cg/kubelet.slice/kubepods.slice/e.scope/memory.stat", "anon 600\ninactive_file 300\n"),
+        (
+            "cg/memory.stat",
+            "anon 2048\nfile 2048\ninactive_anon 5\ninactive_file 1024\n",
+        ),
+        (
+            "cg/io.stat",
+            "8:0 rbytes=10 wbytes=20 rios=1 wios=2 dbytes=0 dios=0\n8:16 rbytes=1 wbytes=0 rios=1 wios=0 dbytes=0 dios=0\n",
+        ),
+        (
+            "cg/kubelet.slice/kubepods.slice/e.scope/cpu.stat",
+            "usage_usec 500\n",
+        ),
+        (
+            "cg/kubelet.slice/kubepods.slice/e.scope/memory.current",
+            "1000\n",
+        ),
+        (
+            "cg/kubelet.slice/kubepods.slice/e.scope/memory.stat",
+            "anon 600\ninactive_file 300\n",
+        ),
         ("proc/379/comm", "etcd\n"),
-        ("proc/379/stat", "379 (etcd) S 179 379 379 0 -1 4194560 8379 0 5 0 45 25 0 0 20 0 10 0 1595388 1 1 1\n"),
-        ("proc/379/cgroup", "0::/kubelet.slice/kubepods.slice/e.scope\n"),
+        (
+            "proc/379/stat",
+            "379 (etcd) S 179 379 379 0 -1 4194560 8379 0 5 0 45 25 0 0 20 0 10 0 1595388 1 1 1\n",
+        ),
+        (
+            "proc/379/cgroup",
+            "0::/kubelet.slice/kubepods.slice/e.scope\n",
+        ),
         ("proc/379/io", "rchar: 9\nread_bytes: 7\nwrite_bytes: 70\n"),
-        ("proc/379/status", "VmHWM:\t    5 kB\nVmRSS:\t    4 kB\nRssAnon:\t    3 kB\n"),
-        ("proc/net/dev", "a\nb\n    lo: 1 0 0 0 0 0 0 0 1 0 0 0 0 0 0 0\n  eth0: 1112 1 0 0 0 0 0 0 34 0 0 0 0 0 0 0\n"),
+        (
+            "proc/379/status",
+            "VmHWM:\t    5 kB\nVmRSS:\t    4 kB\nRssAnon:\t    3 kB\n",
+        ),
+        (
+            "proc/net/dev",
+            "a\nb\n    lo: 1 0 0 0 0 0 0 0 1 0 0 0 0 0 0 0\n  eth0: 1112 1 0 0 0 0 0 0 34 0 0 0 0 0 0 0\n",
+        ),
     ];
 
     fn seen(files: &[(&str, &str)], name: &str) -> (Usage, Option<Usage>) {
         let dir = tree(files);
-        let (groups, proc) = (Groups::below(dir.path().join("cg")), Proc::below(dir.path().join("proc")));
-        let of = proc.find(&["etcd", "kubelet"]).into_iter().find(|component| component.name == name);
-        (groups.node(&proc).expect("usage"), of.map(|of| groups.component(&proc, &of)))
+        let (groups, proc) = (
+            Groups::below(dir.path().join("cg")),
+            Proc::below(dir.path().join("proc")),
+        );
+        let of = proc
+            .find(&["etcd", "kubelet"])
+            .into_iter()
+            .find(|component| component.name == name);
+        (
+            groups.node(&proc).expect("usage"),
+            of.map(|of| groups.component(&proc, &of)),
+        )
     }
 
     #[test]
@@ -241,7 +353,10 @@ mod tests {
     #[test]
     fn a_group_that_is_shared_says_nothing_of_one_component() {
         let kubelet = seen(FIRST, "kubelet").1.expect("it runs");
-        assert_eq!(kubelet.cpu_us, 160_000, "by its process: 16 ticks of 10 ms; its group's are the whole node's");
+        assert_eq!(
+            kubelet.cpu_us, 160_000,
+            "by its process: 16 ticks of 10 ms; its group's are the whole node's"
+        );
         assert_eq!(kubelet.memory, 3000, "by its own group");
     }
 
@@ -255,14 +370,28 @@ mod tests {
         };
         assert!(moved("0::/\n", "cg/cgroup.controllers"));
         assert!(!moved("0::/init.scope\n", "cg/cgroup.controllers"));
-        assert!(!moved("2:cpuacct:/\n0::/\n", "cg/cpuacct/cgroup.procs"), "cgroup v1");
+        assert!(
+            !moved("2:cpuacct:/\n0::/\n", "cg/cpuacct/cgroup.procs"),
+            "cgroup v1"
+        );
     }
 
     #[test]
     fn without_control_groups_the_reason_is_told() {
         let dir = tree(&[]);
-        let (groups, proc) = (Groups::below(dir.path().join("cg")), Proc::below(dir.path().join("proc")));
-        assert!(groups.node(&proc).is_err_and(|e| e.contains("cpuacct.usage")));
-        assert_eq!(seen(SECOND, "kubelet").1, None, "what does not run is not found");
+        let (groups, proc) = (
+            Groups::below(dir.path().join("cg")),
+            Proc::below(dir.path().join("proc")),
+        );
+        assert!(
+            groups
+                .node(&proc)
+                .is_err_and(|e| e.contains("cpuacct.usage"))
+        );
+        assert_eq!(
+            seen(SECOND, "kubelet").1,
+            None,
+            "what does not run is not found"
+        );
     }
 }

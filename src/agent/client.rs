@@ -73,7 +73,9 @@ pub(super) struct Inner {
 /// Ends all open calls: no more replies can come.
 fn lose(calls: &Calls, said: &str) {
     let mut inner = lock(calls);
-    let reasons = [said.trim().to_owned()].into_iter().chain(inner.stray_line.take());
+    let reasons = [said.trim().to_owned()]
+        .into_iter()
+        .chain(inner.stray_line.take());
     let reasons: Vec<String> = reasons.filter(|reason| !reason.is_empty()).collect();
     inner.lost.get_or_insert_with(|| reasons.join("; "));
     inner.open.clear();
@@ -113,7 +115,9 @@ impl Agent {
         let asked = calls.clone();
         tasks.spawn(async move {
             while let Some(request) = requests.recv().await {
-                let Ok(mut line) = serde_json::to_vec(&request) else { continue };
+                let Ok(mut line) = serde_json::to_vec(&request) else {
+                    continue;
+                };
                 line.push(b'\n');
                 let written = async {
                     input.write_all(&line).await?;
@@ -135,14 +139,22 @@ impl Agent {
                 match piece {
                     Ok((super::Pipe::Out, bytes)) => apply(&bytes, &mut line, &heard),
                     Ok((super::Pipe::Err, _)) if said.len() > LAST => {}
-                    Ok((super::Pipe::Err, bytes)) => said.push_str(&String::from_utf8_lossy(&bytes[..bytes.len().min(LAST)])),
+                    Ok((super::Pipe::Err, bytes)) => {
+                        said.push_str(&String::from_utf8_lossy(&bytes[..bytes.len().min(LAST)]))
+                    }
                     Err(e) => said.push_str(&e),
                 }
             }
             lose(&heard, &said);
             end.cancel();
         });
-        Self { node: node.to_owned(), next: AtomicU64::new(1), out, calls, _tasks: tasks }
+        Self {
+            node: node.to_owned(),
+            next: AtomicU64::new(1),
+            out,
+            calls,
+            _tasks: tasks,
+        }
     }
 
     /// Starts a call; returns the stream of its replies.
@@ -156,7 +168,13 @@ impl Agent {
             }
         }
         let _ = self.out.send(Request { id, call });
-        Replies { id, rx, calls: self.calls.clone(), out: self.out.clone(), node: self.node.clone() }
+        Replies {
+            id,
+            rx,
+            calls: self.calls.clone(),
+            out: self.out.clone(),
+            node: self.node.clone(),
+        }
     }
 
     /// Makes a call that has one reply.
@@ -165,7 +183,12 @@ impl Agent {
     /// [`AgentError`].
     pub async fn ask(&self, call: Call, limit: Duration) -> Result<CallResult, AgentError> {
         let mut replies = self.call(call);
-        timeout(limit, replies.next()).await.map_err(|_| AgentError::Late { node: self.node.clone(), limit })?
+        timeout(limit, replies.next())
+            .await
+            .map_err(|_| AgentError::Late {
+                node: self.node.clone(),
+                limit,
+            })?
     }
 }
 
@@ -187,7 +210,13 @@ pub(super) fn apply(bytes: &[u8], line: &mut Vec<u8>, calls: &Calls) {
 }
 
 /// Passes a reply to its caller.
-fn deliver(Reply { mut id, said: result }: Reply, calls: &Calls) {
+fn deliver(
+    Reply {
+        mut id,
+        said: result,
+    }: Reply,
+    calls: &Calls,
+) {
     // An agent that cannot read a request replies with the id 0, and quotes the request.
     if let (0, CallResult::Failed { why }) = (id, &result) {
         id = find_call_id(why).unwrap_or(id);
@@ -195,7 +224,10 @@ fn deliver(Reply { mut id, said: result }: Reply, calls: &Calls) {
 
     let mut inner = lock(calls);
     let is_last = result.is_last();
-    let is_abandoned = inner.open.get(&id).is_some_and(|caller| caller.send(result).is_err());
+    let is_abandoned = inner
+        .open
+        .get(&id)
+        .is_some_and(|caller| caller.send(result).is_err());
     if is_last || is_abandoned {
         inner.open.remove(&id);
     }
@@ -216,7 +248,11 @@ fn report_unreadable(line: &[u8], error: &serde_json::Error, calls: &Calls) {
 /// The id of the first request or reply in a text, which need not be valid JSON.
 fn find_call_id(text: &str) -> Option<u64> {
     let (_, rest) = text.split_once(ID_PREFIX)?;
-    rest.trim_start().split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+    rest.trim_start()
+        .split(|c: char| !c.is_ascii_digit())
+        .next()?
+        .parse()
+        .ok()
 }
 
 /// The replies to one call. Dropping it cancels the call.
@@ -238,13 +274,19 @@ impl Replies {
         match self.rx.recv().await {
             Some(CallResult::Failed { why }) => Err(AgentError::Refused { node, why }),
             Some(said) => Ok(said),
-            None => Err(AgentError::Lost { node, said: lock(&self.calls).lost.clone().unwrap_or_default() }),
+            None => Err(AgentError::Lost {
+                node,
+                said: lock(&self.calls).lost.clone().unwrap_or_default(),
+            }),
         }
     }
 
     /// Cancels a call; its last reply still comes.
     pub fn cancel(&self) {
-        let _ = self.out.send(Request { id: 0, call: Call::Cancel { of: self.id } });
+        let _ = self.out.send(Request {
+            id: 0,
+            call: Call::Cancel { of: self.id },
+        });
     }
 }
 
@@ -275,7 +317,12 @@ mod tests {
 
     impl Far {
         async fn request(&mut self) -> Request {
-            let line = self.requests.next_line().await.expect("read").expect("a request");
+            let line = self
+                .requests
+                .next_line()
+                .await
+                .expect("read")
+                .expect("a request");
             serde_json::from_str(&line).expect("JSON")
         }
 
@@ -284,7 +331,9 @@ mod tests {
             // in two pieces, since an engine does not send whole lines
             let (a, b) = line.split_at(line.len() / 2);
             for part in [a, b] {
-                self.output.send(Ok((Pipe::Out, Bytes::copy_from_slice(part.as_bytes())))).expect("somebody listens");
+                self.output
+                    .send(Ok((Pipe::Out, Bytes::copy_from_slice(part.as_bytes()))))
+                    .expect("somebody listens");
             }
         }
     }
@@ -292,12 +341,23 @@ mod tests {
     fn connect() -> (Agent, Far) {
         let (input, requests) = duplex(1024);
         let (output, pieces) = mpsc::unbounded_channel();
-        let pieces = stream::unfold(pieces, async |mut pieces| pieces.recv().await.map(|piece| (piece, pieces)));
-        (Agent::over("cp-1", input, pieces.boxed()), Far { requests: BufReader::new(requests).lines(), output })
+        let pieces = stream::unfold(pieces, async |mut pieces| {
+            pieces.recv().await.map(|piece| (piece, pieces))
+        });
+        (
+            Agent::over("cp-1", input, pieces.boxed()),
+            Far {
+                requests: BufReader::new(requests).lines(),
+                output,
+            },
+        )
     }
 
     fn run() -> Call {
-        Call::Run { argv: vec!["x".into()], env: BTreeMap::new() }
+        Call::Run {
+            argv: vec!["x".into()],
+            env: BTreeMap::new(),
+        }
     }
 
     const LIMIT: Duration = Duration::from_secs(5);
@@ -307,13 +367,25 @@ mod tests {
         let (agent, mut far) = connect();
         let (mut a, mut b) = (agent.call(run()), agent.call(Call::Usage));
         let (first, second) = (far.request().await, far.request().await);
-        assert!(matches!((&first.call, &second.call), (Call::Run { .. }, Call::Usage)));
+        assert!(matches!(
+            (&first.call, &second.call),
+            (Call::Run { .. }, Call::Usage)
+        ));
         far.reply(second.id, CallResult::Done);
         far.reply(first.id, CallResult::Started { pid: 1 });
-        far.reply(first.id, CallResult::Exited { code: Some(0), signal: None });
+        far.reply(
+            first.id,
+            CallResult::Exited {
+                code: Some(0),
+                signal: None,
+            },
+        );
         assert!(matches!(b.next().await, Ok(CallResult::Done)));
         assert!(matches!(a.next().await, Ok(CallResult::Started { pid: 1 })));
-        assert!(matches!(a.next().await, Ok(CallResult::Exited { code: Some(0), .. })));
+        assert!(matches!(
+            a.next().await,
+            Ok(CallResult::Exited { code: Some(0), .. })
+        ));
     }
 
     #[tokio::test(start_paused = true)]
@@ -322,19 +394,53 @@ mod tests {
         let mut replies = agent.call(run());
         let id = far.request().await.id;
         let text = "x".repeat(10 << 20);
-        far.reply(id, CallResult::Line { pipe: Pipe::Out, seen: crate::sys::clock::Stamp::now(), text: text.clone(), more: false });
-        assert!(matches!(replies.next().await, Ok(CallResult::Line { text: got, .. }) if got == text), "10 MiB in one line");
+        far.reply(
+            id,
+            CallResult::Line {
+                pipe: Pipe::Out,
+                seen: crate::sys::clock::Stamp::now(),
+                text: text.clone(),
+                more: false,
+            },
+        );
+        assert!(
+            matches!(replies.next().await, Ok(CallResult::Line { text: got, .. }) if got == text),
+            "10 MiB in one line"
+        );
         for _ in 0..LONGEST / (1 << 20) + 2 {
-            far.output.send(Ok((Pipe::Out, Bytes::from(vec![b'{'; 1 << 20])))).expect("sent");
+            far.output
+                .send(Ok((Pipe::Out, Bytes::from(vec![b'{'; 1 << 20]))))
+                .expect("sent");
         }
-        far.output.send(Ok((Pipe::Out, Bytes::from_static(b"\n\xff\xfe not JSON\n")))).expect("sent");
-        far.reply(id, CallResult::Exited { code: Some(0), signal: None });
-        assert!(matches!(replies.next().await, Ok(CallResult::Exited { .. })), "later lines are still read");
+        far.output
+            .send(Ok((
+                Pipe::Out,
+                Bytes::from_static(b"\n\xff\xfe not JSON\n"),
+            )))
+            .expect("sent");
+        far.reply(
+            id,
+            CallResult::Exited {
+                code: Some(0),
+                signal: None,
+            },
+        );
+        assert!(
+            matches!(replies.next().await, Ok(CallResult::Exited { .. })),
+            "later lines are still read"
+        );
         for _ in 0..100 {
-            far.output.send(Ok((Pipe::Err, Bytes::from(vec![b'e'; 1 << 20])))).expect("sent");
+            far.output
+                .send(Ok((Pipe::Err, Bytes::from(vec![b'e'; 1 << 20]))))
+                .expect("sent");
         }
         drop(far);
-        let lost = agent.call(run()).next().await.expect_err("it is lost").to_string();
+        let lost = agent
+            .call(run())
+            .next()
+            .await
+            .expect_err("it is lost")
+            .to_string();
         assert!(lost.len() < 3 * LAST, "{} bytes", lost.len());
     }
 
@@ -342,11 +448,19 @@ mod tests {
     async fn a_lost_connection_is_told_with_what_the_agent_wrote_to_standard_error() {
         let (agent, far) = connect();
         let mut before = agent.call(run());
-        far.output.send(Ok((Pipe::Err, Bytes::from_static(b"exec format error\n")))).expect("sent");
+        far.output
+            .send(Ok((Pipe::Err, Bytes::from_static(b"exec format error\n"))))
+            .expect("sent");
         drop(far);
         let error = before.next().await.expect_err("it is lost");
-        assert_eq!(error.to_string(), "lost the agent in cp-1: exec format error");
-        let error = agent.ask(Call::Hello, LIMIT).await.expect_err("it stays lost");
+        assert_eq!(
+            error.to_string(),
+            "lost the agent in cp-1: exec format error"
+        );
+        let error = agent
+            .ask(Call::Hello, LIMIT)
+            .await
+            .expect_err("it stays lost");
         assert!(matches!(error, AgentError::Lost { .. }), "{error}");
     }
 
@@ -356,8 +470,16 @@ mod tests {
         let Far { requests, output } = far;
         drop(requests);
         let mut replies = agent.call(run());
-        let error = timeout(LIMIT, replies.next()).await.expect("a reply in time").expect_err("it is lost");
-        assert!(error.to_string().starts_with("lost the agent in cp-1: cannot write to it"), "{error}");
+        let error = timeout(LIMIT, replies.next())
+            .await
+            .expect("a reply in time")
+            .expect_err("it is lost");
+        assert!(
+            error
+                .to_string()
+                .starts_with("lost the agent in cp-1: cannot write to it"),
+            "{error}"
+        );
         drop(output);
     }
 
@@ -366,7 +488,9 @@ mod tests {
         let (agent, _far) = connect();
         let mut replies = agent.call(run());
         drop(agent);
-        let said = timeout(LIMIT, replies.next()).await.expect("a reply in time");
+        let said = timeout(LIMIT, replies.next())
+            .await
+            .expect("a reply in time");
         assert!(matches!(said, Err(AgentError::Lost { .. })), "{said:?}");
     }
 
@@ -376,11 +500,19 @@ mod tests {
         let error = agent.ask(Call::Usage, LIMIT).await.expect_err("no answer");
         assert_eq!(error.to_string(), "cp-1: the agent did not answer in 5.0s");
         let late = far.request().await.id;
-        assert!(matches!(far.request().await.call, Call::Cancel { of } if of == late), "a call without a receiver is cancelled");
+        assert!(
+            matches!(far.request().await.call, Call::Cancel { of } if of == late),
+            "a call without a receiver is cancelled"
+        );
         let answer = async {
             let id = far.request().await.id;
             far.reply(late, CallResult::Done);
-            far.reply(id, CallResult::Failed { why: "no etcd".into() });
+            far.reply(
+                id,
+                CallResult::Failed {
+                    why: "no etcd".into(),
+                },
+            );
         };
         let (error, ()) = tokio::join!(agent.ask(Call::Usage, LIMIT), answer);
         assert_eq!(error.expect_err("refused").to_string(), "cp-1: no etcd");
@@ -391,30 +523,59 @@ mod tests {
         let (agent, mut far) = connect();
         let mut done = agent.call(run());
         let id = far.request().await.id;
-        far.reply(id, CallResult::Exited { code: Some(0), signal: None });
+        far.reply(
+            id,
+            CallResult::Exited {
+                code: Some(0),
+                signal: None,
+            },
+        );
         done.next().await.expect("it ended");
         drop(done);
         let going = agent.call(run());
         let id = far.request().await.id;
         drop(going);
-        assert!(matches!(far.request().await.call, Call::Cancel { of } if of == id), "the one that had ended is not cancelled");
+        assert!(
+            matches!(far.request().await.call, Call::Cancel { of } if of == id),
+            "the one that had ended is not cancelled"
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_unreadable_reply_fails_its_call_and_no_other() {
-        for line in [r#"{"id":1,"said":{"say":"from-the-future"}}"#, r#"noise {"id":1,"said":{"sa"#] {
+        for line in [
+            r#"{"id":1,"said":{"say":"from-the-future"}}"#,
+            r#"noise {"id":1,"said":{"sa"#,
+        ] {
             let (agent, mut far) = connect();
             let (mut broken, mut other) = (agent.call(run()), agent.call(run()));
-            far.output.send(Ok((Pipe::Out, Bytes::from(format!("{line}\n"))))).expect("sent");
+            far.output
+                .send(Ok((Pipe::Out, Bytes::from(format!("{line}\n")))))
+                .expect("sent");
             far.reply(2, CallResult::Done);
 
-            let error = timeout(LIMIT, broken.next()).await.expect("it does not wait").expect_err("it fails");
-            assert!(error.to_string().starts_with("cp-1: cannot read a reply of the agent: "), "{error}");
+            let error = timeout(LIMIT, broken.next())
+                .await
+                .expect("it does not wait")
+                .expect_err("it fails");
+            assert!(
+                error
+                    .to_string()
+                    .starts_with("cp-1: cannot read a reply of the agent: "),
+                "{error}"
+            );
             assert!(matches!(other.next().await, Ok(CallResult::Done)));
 
             drop(broken);
-            let requests = [far.request().await, far.request().await, far.request().await];
-            assert!(matches!(requests[2].call, Call::Cancel { of: 1 }), "the process must not run on");
+            let requests = [
+                far.request().await,
+                far.request().await,
+                far.request().await,
+            ];
+            assert!(
+                matches!(requests[2].call, Call::Cancel { of: 1 }),
+                "the process must not run on"
+            );
         }
     }
 
@@ -422,21 +583,46 @@ mod tests {
     async fn a_request_that_the_agent_cannot_read_fails_its_call() {
         let (agent, mut far) = connect();
         let mut replies = agent.call(run());
-        let request = far.requests.next_line().await.expect("read").expect("a request");
-        far.reply(0, CallResult::Failed { why: format!("not a request: unknown variant: {request}") });
+        let request = far
+            .requests
+            .next_line()
+            .await
+            .expect("read")
+            .expect("a request");
+        far.reply(
+            0,
+            CallResult::Failed {
+                why: format!("not a request: unknown variant: {request}"),
+            },
+        );
 
-        let error = timeout(LIMIT, replies.next()).await.expect("it does not wait").expect_err("it fails");
-        assert!(error.to_string().starts_with("cp-1: not a request: unknown variant"), "{error}");
+        let error = timeout(LIMIT, replies.next())
+            .await
+            .expect("it does not wait")
+            .expect_err("it fails");
+        assert!(
+            error
+                .to_string()
+                .starts_with("cp-1: not a request: unknown variant"),
+            "{error}"
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_line_of_no_call_is_reported_when_the_connection_ends() {
         let (agent, far) = connect();
         let mut replies = agent.call(run());
-        far.output.send(Ok((Pipe::Out, Bytes::from_static(b"exec failed\n")))).expect("sent");
+        far.output
+            .send(Ok((Pipe::Out, Bytes::from_static(b"exec failed\n"))))
+            .expect("sent");
         drop(far);
 
         let error = replies.next().await.expect_err("it is lost");
-        assert!(error.to_string().starts_with("lost the agent in cp-1: cannot read a reply"), "{error}");
+        assert!(
+            error
+                .to_string()
+                .starts_with("lost the agent in cp-1: cannot read a reply"),
+            "{error}"
+        );
     }
 }

@@ -25,7 +25,10 @@ pub(super) async fn ready(socket: &str) -> Result<(), String> {
 
 async fn ask(socket: &str) -> Result<(), Box<dyn Error + Send + Sync>> {
     let (sender, connection) = client::handshake(UnixStream::connect(socket).await?).await?;
-    let request = Request::post(VERSION).header("content-type", "application/grpc").header("te", "trailers").body(())?;
+    let request = Request::post(VERSION)
+        .header("content-type", "application/grpc")
+        .header("te", "trailers")
+        .body(())?;
     let answer = async {
         let (response, mut body) = sender.ready().await?.send_request(request, false)?;
         body.send_data(Bytes::from_static(&EMPTY), true)?;
@@ -35,7 +38,12 @@ async fn ask(socket: &str) -> Result<(), Box<dyn Error + Send + Sync>> {
         if ended.0.is_some() {
             return Ok(ended);
         }
-        Ok::<_, h2::Error>(status(&whole(response.into_body()).await?.trailers.unwrap_or_default()))
+        Ok::<_, h2::Error>(status(
+            &whole(response.into_body())
+                .await?
+                .trailers
+                .unwrap_or_default(),
+        ))
     };
     let ended = tokio::select! {
         ended = answer => ended?,
@@ -66,16 +74,27 @@ mod tests {
             let (stream, _) = listener.accept().await.expect("a caller");
             let mut server = h2::server::handshake(stream).await.expect("a handshake");
             while let Some(call) = server.accept().await {
-                let Ok((request, mut respond)) = call else { break };
+                let Ok((request, mut respond)) = call else {
+                    break;
+                };
                 assert_eq!(request.uri().path(), "/runtime.v1.RuntimeService/Version");
                 let status = || [("grpc-status", code), ("grpc-message", said)];
                 if !trailing {
-                    let response = status().into_iter().fold(Response::builder(), |response, (name, value)| response.header(name, value));
-                    respond.send_response(response.body(()).expect("a response"), true).expect("sent");
+                    let response = status()
+                        .into_iter()
+                        .fold(Response::builder(), |response, (name, value)| {
+                            response.header(name, value)
+                        });
+                    respond
+                        .send_response(response.body(()).expect("a response"), true)
+                        .expect("sent");
                     continue;
                 }
-                let mut body = respond.send_response(Response::new(()), false).expect("sent");
-                body.send_data(Bytes::from_static(&EMPTY), false).expect("sent");
+                let mut body = respond
+                    .send_response(Response::new(()), false)
+                    .expect("sent");
+                body.send_data(Bytes::from_static(&EMPTY), false)
+                    .expect("sent");
                 let mut trailers = HeaderMap::new();
                 for (name, value) in status() {
                     trailers.insert(name, value.parse().expect("a value"));
@@ -95,10 +114,18 @@ mod tests {
         assert_eq!(asked("0", "", true).await, Ok(()));
         for trailing in [false, true] {
             let said = asked("2", "server is not initialized yet", trailing).await;
-            assert_eq!(said, Err("SOCKET: server is not initialized yet".to_owned()));
+            assert_eq!(
+                said,
+                Err("SOCKET: server is not initialized yet".to_owned())
+            );
         }
-        assert_eq!(asked("12", "", false).await, Err("SOCKET: gRPC status 12".to_owned()));
-        let nobody = ready("/nowhere/cri.sock").await.expect_err("nobody listens");
+        assert_eq!(
+            asked("12", "", false).await,
+            Err("SOCKET: gRPC status 12".to_owned())
+        );
+        let nobody = ready("/nowhere/cri.sock")
+            .await
+            .expect_err("nobody listens");
         assert!(nobody.starts_with("/nowhere/cri.sock: "), "{nobody}");
     }
 }

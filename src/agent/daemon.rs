@@ -21,25 +21,50 @@ const NAMED: Duration = Duration::from_secs(10);
 const GLANCE: Duration = Duration::from_millis(10);
 
 /// Starts a process in its own process group, and appends its output to `log`. When it returns, [`find`] finds the process.
-pub(super) async fn spawn(argv: &[String], env: &BTreeMap<String, String>, log: &str) -> Result<(), String> {
+pub(super) async fn spawn(
+    argv: &[String],
+    env: &BTreeMap<String, String>,
+    log: &str,
+) -> Result<(), String> {
     let (program, args) = argv.split_first().ok_or("no program named")?;
     let told = |e: std::io::Error| format!("{log}: {e}");
     if let Some(dir) = Path::new(log).parent() {
         fs::create_dir_all(dir).map_err(told)?;
     }
-    let out = OpenOptions::new().create(true).append(true).open(log).map_err(told)?;
+    let out = OpenOptions::new()
+        .create(true)
+        .append(true)
+        .open(log)
+        .map_err(told)?;
     let err = out.try_clone().map_err(told)?;
     let mut command = Command::new(program);
-    command.args(args).envs(env).process_group(0).stdin(Stdio::null()).stdout(out).stderr(err).kill_on_drop(false);
+    command
+        .args(args)
+        .envs(env)
+        .process_group(0)
+        .stdin(Stdio::null())
+        .stdout(out)
+        .stderr(err)
+        .kill_on_drop(false);
     let name = |pid: &str| fs::read_to_string(format!("/proc/{pid}/comm")).ok();
     let ours = name("thread-self");
     // the runtime or the container's first process collects its exit code
-    let child = command.spawn().map_err(|e| format!("cannot start {program}: {e}"))?;
+    let child = command
+        .spawn()
+        .map_err(|e| format!("cannot start {program}: {e}"))?;
     // the kernel may name the new process a moment later; until then it has the name of the thread that started it
-    let patience = Patience { limit: NAMED, every: Duration::from_millis(1), stop: CancellationToken::new() };
+    let patience = Patience {
+        limit: NAMED,
+        every: Duration::from_millis(1),
+        stop: CancellationToken::new(),
+    };
     let named = wait(format!("name of {program}"), &patience, || async {
         let its = child.id().and_then(|pid| name(&pid.to_string()));
-        if its.is_some() && its == ours { Attempt::NotYet("it has that of its parent".into()) } else { Attempt::Done(()) }
+        if its.is_some() && its == ours {
+            Attempt::NotYet("it has that of its parent".into())
+        } else {
+            Attempt::Done(())
+        }
     });
     named.await.map_err(|e| e.to_string())
 }
@@ -51,14 +76,30 @@ pub(super) fn find(program: &str) -> Result<Component, String> {
 }
 
 /// Ends the oldest process of a name, and waits until it has exited.
-pub(super) async fn end(program: &str, by_kill: bool, stop: &CancellationToken) -> Result<(), String> {
+pub(super) async fn end(
+    program: &str,
+    by_kill: bool,
+    stop: &CancellationToken,
+) -> Result<(), String> {
     let (proc, component) = (Proc::of_node(), find(program)?);
-    let signal = if by_kill { Signal::SIGKILL } else { Signal::SIGTERM };
+    let signal = if by_kill {
+        Signal::SIGKILL
+    } else {
+        Signal::SIGTERM
+    };
     let pid = Pid::from_raw(i32::try_from(component.pid).map_err(|e| e.to_string())?);
     kill(pid, signal).map_err(|e| format!("{program}: {e}"))?;
-    let patience = Patience { limit: END, every: GLANCE, stop: stop.clone() };
+    let patience = Patience {
+        limit: END,
+        every: GLANCE,
+        stop: stop.clone(),
+    };
     let gone = wait(format!("end of {program}"), &patience, || async {
-        if proc.runs(&component) { Attempt::NotYet("it still runs".into()) } else { Attempt::Done(()) }
+        if proc.runs(&component) {
+            Attempt::NotYet("it still runs".into())
+        } else {
+            Attempt::Done(())
+        }
     });
     gone.await.map_err(|e| e.to_string())
 }
@@ -80,10 +121,14 @@ mod tests {
         for round in 0..200 {
             spawn(&argv, &BTreeMap::new(), &log).await.expect("started");
             assert!(find(&name).is_ok(), "round {round}");
-            end(&name, true, &CancellationToken::new()).await.expect("ended");
+            end(&name, true, &CancellationToken::new())
+                .await
+                .expect("ended");
             assert!(find(&name).is_err());
         }
-        let no = spawn(&["/no/such/program".into()], &BTreeMap::new(), &log).await.expect_err("not there");
+        let no = spawn(&["/no/such/program".into()], &BTreeMap::new(), &log)
+            .await
+            .expect_err("not there");
         assert!(no.starts_with("cannot start /no/such/program"), "{no}");
     }
 
@@ -93,8 +138,18 @@ mod tests {
         let log = dir.path().join("x.log");
         std::fs::write(&log, "before\n").expect("written");
         let argv = ["sh", "-c", "echo $WORD; echo err >&2"].map(str::to_owned);
-        spawn(&argv, &BTreeMap::from([("WORD".into(), "out".into())]), &log.display().to_string()).await.expect("started");
-        let patience = Patience { limit: Duration::from_secs(20), every: GLANCE, stop: CancellationToken::new() };
+        spawn(
+            &argv,
+            &BTreeMap::from([("WORD".into(), "out".into())]),
+            &log.display().to_string(),
+        )
+        .await
+        .expect("started");
+        let patience = Patience {
+            limit: Duration::from_secs(20),
+            every: GLANCE,
+            stop: CancellationToken::new(),
+        };
         let all = wait("both lines", &patience, || async {
             match std::fs::read_to_string(&log).expect("there") {
                 text if text.ends_with("err\n") => Attempt::Done(text),

@@ -32,11 +32,21 @@ impl EtcdLog {
 
     /// The log in this file, which may not exist yet.
     pub(super) fn of_file(file: impl Into<PathBuf>) -> Self {
-        Self { pods: None, file: Some(file.into()), offset: 0, rest: Vec::new() }
+        Self {
+            pods: None,
+            file: Some(file.into()),
+            offset: 0,
+            rest: Vec::new(),
+        }
     }
 
     fn below(pods: impl Into<PathBuf>) -> Self {
-        Self { pods: Some(pods.into()), file: None, offset: 0, rest: Vec::new() }
+        Self {
+            pods: Some(pods.into()),
+            file: None,
+            offset: 0,
+            rest: Vec::new(),
+        }
     }
 
     /// What was written since the last call.
@@ -72,13 +82,35 @@ impl EtcdLog {
 
     /// `PODS/kube-system_etcd-NODE_UID/etcd/N.log`, the newest one.
     fn newest(&self) -> Option<PathBuf> {
-        let inside = |dir: &Path| fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path()).collect::<Vec<_>>();
-        let name = |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
-        let pods = self.pods.iter().flat_map(|pods| inside(pods)).filter(|pod| name(pod).starts_with(POD));
+        let inside = |dir: &Path| {
+            fs::read_dir(dir)
+                .into_iter()
+                .flatten()
+                .flatten()
+                .map(|entry| entry.path())
+                .collect::<Vec<_>>()
+        };
+        let name = |path: &Path| {
+            path.file_name()
+                .map(|name| name.to_string_lossy().into_owned())
+                .unwrap_or_default()
+        };
+        let pods = self
+            .pods
+            .iter()
+            .flat_map(|pods| inside(pods))
+            .filter(|pod| name(pod).starts_with(POD));
         let logs = pods.flat_map(|pod| inside(&pod.join("etcd")));
-        let numbered = logs.filter_map(|log| Some((name(&log).strip_suffix(".log")?.parse::<u32>().ok()?, log)));
-        let made = |log: &Path| fs::metadata(log.parent().unwrap_or(log)).and_then(|m| m.modified()).ok();
-        numbered.max_by_key(|(number, log)| (made(log), *number)).map(|(_, log)| log)
+        let numbered = logs
+            .filter_map(|log| Some((name(&log).strip_suffix(".log")?.parse::<u32>().ok()?, log)));
+        let made = |log: &Path| {
+            fs::metadata(log.parent().unwrap_or(log))
+                .and_then(|m| m.modified())
+                .ok()
+        };
+        numbered
+            .max_by_key(|(number, log)| (made(log), *number))
+            .map(|(_, log)| log)
     }
 }
 
@@ -91,9 +123,17 @@ pub(super) fn notice(line: &str) -> Option<(Stamp, Notice)> {
     let entry: Value = serde_json::from_str(json.trim_end()).ok()?;
     let said = entry["msg"].as_str()?;
     let (_, word, about) = LOG.iter().find(|(message, ..)| said == *message)?;
-    let member = entry[*about].as_str().and_then(|id| id.parse::<MemberId>().ok());
+    let member = entry[*about]
+        .as_str()
+        .and_then(|id| id.parse::<MemberId>().ok());
     let at = Stamp::of_wall(entry["ts"].as_str()?.parse().ok()?);
-    Some((at, Notice::EtcdLog { word: *word, member }))
+    Some((
+        at,
+        Notice::EtcdLog {
+            word: *word,
+            member,
+        },
+    ))
 }
 
 #[cfg(test)]
@@ -110,8 +150,19 @@ mod tests {
     fn a_line_is_told_at_etcds_own_time() {
         let (at, said) = notice(ADDED).expect("a notice");
         assert_eq!(at.wall.to_string(), "2026-12-01T16:53:46.692175Z");
-        assert_eq!(said, Notice::EtcdLog { word: LogMessage::Added, member: Some(MemberId(0xc5fb_9a23_95c2_a7a1)) });
-        for line in ["", "{", "x stderr F {\"msg\":\"added member\"", "x stderr F {\"msg\":\"not added member\",\"ts\":\"x\"}"] {
+        assert_eq!(
+            said,
+            Notice::EtcdLog {
+                word: LogMessage::Added,
+                member: Some(MemberId(0xc5fb_9a23_95c2_a7a1))
+            }
+        );
+        for line in [
+            "",
+            "{",
+            "x stderr F {\"msg\":\"added member\"",
+            "x stderr F {\"msg\":\"not added member\",\"ts\":\"x\"}",
+        ] {
             assert_eq!(notice(line), None, "{line}");
         }
     }
@@ -129,7 +180,13 @@ mod tests {
         // etcd was restarted and appends to the file
         writeln!(file, "{}", json(SERVES)).expect("written");
         let words: Vec<Notice> = log.look().into_iter().map(|(_, notice)| notice).collect();
-        assert_eq!(words, [Notice::EtcdLog { word: LogMessage::Serving, member: None }]);
+        assert_eq!(
+            words,
+            [Notice::EtcdLog {
+                word: LogMessage::Serving,
+                member: None
+            }]
+        );
     }
 
     #[test]
@@ -149,6 +206,10 @@ mod tests {
         writeln!(file, "{SERVES}").expect("written");
         fs::write(logs.join("1.log"), format!("{SERVES}\n")).expect("written");
         let words: Vec<_> = (0..3).flat_map(|_| log.look()).collect();
-        assert_eq!(words.len(), 2, "the last line of the old file and the first of the new one: {words:?}");
+        assert_eq!(
+            words.len(),
+            2,
+            "the last line of the old file and the first of the new one: {words:?}"
+        );
     }
 }

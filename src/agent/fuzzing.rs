@@ -18,11 +18,16 @@ pub(crate) fn check_protocol(input: &[u8]) {
 }
 
 fn assert_can_be_passed_on<Message: Serialize + DeserializeOwned>(line: &[u8]) {
-    let Ok(message) = serde_json::from_slice::<Message>(line) else { return };
+    let Ok(message) = serde_json::from_slice::<Message>(line) else {
+        return;
+    };
 
     let written = serde_json::to_string(&message).expect("a message that was read can be written");
     assert!(!written.contains('\n'), "a message is one line");
-    assert!(serde_json::from_str::<Message>(&written).is_ok(), "{written} cannot be read again");
+    assert!(
+        serde_json::from_str::<Message>(&written).is_ok(),
+        "{written} cannot be read again"
+    );
 }
 
 pub(crate) fn check_etcd_output(input: &[u8]) {

@@ -20,7 +20,10 @@ const GLANCE: Duration = Duration::from_millis(20);
 /// # Errors
 /// If it cannot listen for signals.
 pub async fn idle() -> std::io::Result<()> {
-    let (mut child, mut end) = (signal(SignalKind::child())?, signal(SignalKind::terminate())?);
+    let (mut child, mut end) = (
+        signal(SignalKind::child())?,
+        signal(SignalKind::terminate())?,
+    );
     loop {
         tokio::select! {
             _ = child.recv() => drop(reap()),
@@ -31,7 +34,11 @@ pub async fn idle() -> std::io::Result<()> {
         // all processes that this one can see, except itself
         let _ = kill(Pid::from_raw(-1), Signal::SIGTERM);
     }
-    let patience = Patience { limit: GRACE, every: GLANCE, stop: CancellationToken::new() };
+    let patience = Patience {
+        limit: GRACE,
+        every: GLANCE,
+        stop: CancellationToken::new(),
+    };
     last_seen(&patience, async || reap(), |others| !others).await;
     Ok(())
 }

@@ -38,28 +38,53 @@ pub(super) struct Unanswered {
 }
 
 /// Status and body of `GET path`.
-pub(super) async fn get(kubeconfig: &str, server: Option<&str>, path: &str) -> Result<(u16, String), String> {
-    ask(kubeconfig, server, path, None).await.map_err(|unanswered| unanswered.why)
+pub(super) async fn get(
+    kubeconfig: &str,
+    server: Option<&str>,
+    path: &str,
+) -> Result<(u16, String), String> {
+    ask(kubeconfig, server, path, None)
+        .await
+        .map_err(|unanswered| unanswered.why)
 }
 
 /// Status and body of the answer. `apply`: JSON for a server-side apply, which creates the object if it does not exist; default: read
 /// the object or list at this path.
-pub(super) async fn ask(kubeconfig: &str, server: Option<&str>, path: &str, apply: Option<String>) -> Result<(u16, String), Unanswered> {
+pub(super) async fn ask(
+    kubeconfig: &str,
+    server: Option<&str>,
+    path: &str,
+    apply: Option<String>,
+) -> Result<(u16, String), Unanswered> {
     let not_sent = |why: String| Unanswered { sent: false, why };
     let (own, tls) = kept_access(kubeconfig).map_err(|e| not_sent(format!("{kubeconfig}: {e}")))?;
-    let server = server.unwrap_or(&own).trim_start_matches("https://").trim_end_matches('/');
+    let server = server
+        .unwrap_or(&own)
+        .trim_start_matches("https://")
+        .trim_end_matches('/');
     let end = Instant::now() + extended(LIMIT);
     let late = || format!("{server}{path}: no answer in time");
     let stream = timeout_at(end, connect(tls, server)).await;
-    let stream = stream.map_err(|_| late()).and_then(|made| made.map_err(|e| format!("{server}{path}: {e}"))).map_err(not_sent)?;
+    let stream = stream
+        .map_err(|_| late())
+        .and_then(|made| made.map_err(|e| format!("{server}{path}: {e}")))
+        .map_err(not_sent)?;
     let answer = timeout_at(end, exchange(stream, server, path, apply)).await;
-    answer.map_err(|_| late()).and_then(|answer| answer).map_err(|why| Unanswered { sent: true, why })
+    answer
+        .map_err(|_| late())
+        .and_then(|answer| answer)
+        .map_err(|why| Unanswered { sent: true, why })
 }
 
 async fn connect(tls: Arc<ClientConfig>, server: &str) -> std::io::Result<TlsStream<TcpStream>> {
-    let host = server.rsplit_once(':').map_or(server, |(host, _)| host).trim_matches(['[', ']']);
+    let host = server
+        .rsplit_once(':')
+        .map_or(server, |(host, _)| host)
+        .trim_matches(['[', ']']);
     let name = ServerName::try_from(host.to_owned()).map_err(std::io::Error::other)?;
-    TlsConnector::from(tls).connect(name, TcpStream::connect(server).await?).await
+    TlsConnector::from(tls)
+        .connect(name, TcpStream::connect(server).await?)
+        .await
 }
 
 /// Status and body of `GET path` over plain HTTP.
@@ -69,7 +94,9 @@ pub(super) async fn plain(server: &str, path: &str) -> Result<(u16, String), Str
         let tcp = TcpStream::connect(server).await.map_err(|e| told(&e))?;
         exchange(tcp, server, path, None).await
     };
-    timeout(LIMIT, ask).await.map_err(|_| told(&"no answer in time"))?
+    timeout(LIMIT, ask)
+        .await
+        .map_err(|_| told(&"no answer in time"))?
 }
 
 pub(super) async fn exchange(
@@ -83,8 +110,13 @@ pub(super) async fn exchange(
         Some(_) => Request::patch(path).header("content-type", "application/apply-patch+yaml"),
         None => Request::get(path),
     };
-    let request = request.header("host", server).body(Full::<Bytes>::from(apply.unwrap_or_default())).map_err(|e| e.to_string())?;
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(told)?;
+    let request = request
+        .header("host", server)
+        .body(Full::<Bytes>::from(apply.unwrap_or_default()))
+        .map_err(|e| e.to_string())?;
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
+        .await
+        .map_err(told)?;
     let mut driver = JoinSet::new();
     driver.spawn(connection);
     let answer = sender.send_request(request).await.map_err(told)?;
@@ -126,12 +158,20 @@ fn access(kubeconfig: &str) -> Result<Access, Box<dyn Error>> {
     let file: Value = serde_saphyr::from_str(&std::fs::read_to_string(kubeconfig)?)?;
     let (cluster, user) = (&file["clusters"][0]["cluster"], &file["users"][0]["user"]);
     // the kubelet's own kubeconfig refers to files, since its certificate is renewed
-    let pem = |of: &Value, what: &str| match (of[format!("{what}-data")].as_str(), of[what].as_str()) {
-        (Some(data), _) => STANDARD.decode(data).map_err(|e| format!("{what}: {e}")),
-        (None, Some(file)) => std::fs::read(file).map_err(|e| format!("{what}: {file}: {e}")),
-        (None, None) => Err(format!("no {what}")),
-    };
+    let pem =
+        |of: &Value, what: &str| match (of[format!("{what}-data")].as_str(), of[what].as_str()) {
+            (Some(data), _) => STANDARD.decode(data).map_err(|e| format!("{what}: {e}")),
+            (None, Some(file)) => std::fs::read(file).map_err(|e| format!("{what}: {file}: {e}")),
+            (None, None) => Err(format!("no {what}")),
+        };
     let ca = pem(cluster, "certificate-authority")?;
-    let tls = tls::client(&ca, &pem(user, "client-certificate")?, &pem(user, "client-key")?)?;
-    Ok((cluster["server"].as_str().ok_or("no server")?.to_owned(), Arc::new(tls)))
+    let tls = tls::client(
+        &ca,
+        &pem(user, "client-certificate")?,
+        &pem(user, "client-key")?,
+    )?;
+    Ok((
+        cluster["server"].as_str().ok_or("no server")?.to_owned(),
+        Arc::new(tls),
+    ))
 }

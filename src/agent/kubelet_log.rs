@@ -21,15 +21,33 @@ pub(super) async fn follow(answers: &Answers) {
     loop {
         // only new lines: the old ones are in the exported logs
         let mut command = Command::new("journalctl");
-        command.args(["--unit=kubelet", "--follow", "--lines=0", "--output=cat", "--quiet"]);
+        command.args([
+            "--unit=kubelet",
+            "--follow",
+            "--lines=0",
+            "--output=cat",
+            "--quiet",
+        ]);
         // `kill_on_drop` ends journalctl when this future is dropped
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+        command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .kill_on_drop(true);
         let child = command.spawn();
-        if let Some((out, _child)) = child.ok().and_then(|mut child| Some((child.stdout.take()?, child))) {
+        if let Some((out, _child)) = child
+            .ok()
+            .and_then(|mut child| Some((child.stdout.take()?, child)))
+        {
             let mut lines = BufReader::new(out).lines();
             while let Ok(Some(line)) = lines.next_line().await {
                 if let Some(said) = about_the_certificate(&line) {
-                    answers.notice(Stamp::now(), Notice::CertificateRequest { said: said.to_owned() });
+                    answers.notice(
+                        Stamp::now(),
+                        Notice::CertificateRequest {
+                            said: said.to_owned(),
+                        },
+                    );
                 }
             }
         }
@@ -53,9 +71,16 @@ mod tests {
         let refused = r#"E1201 17:01:02.1     526 certificate_manager.go:596] "Failed while requesting a signed certificate from the control plane" err="connection refused""#;
         assert_eq!(
             about_the_certificate(refused),
-            Some(r#""Failed while requesting a signed certificate from the control plane" err="connection refused""#)
+            Some(
+                r#""Failed while requesting a signed certificate from the control plane" err="connection refused""#
+            )
         );
-        for line in ["", "I1201 17:01:02.1 526 kubelet.go:1] \"about csr.go: nothing\"", "csr.go:1] x", " csr.go:1 x"] {
+        for line in [
+            "",
+            "I1201 17:01:02.1 526 kubelet.go:1] \"about csr.go: nothing\"",
+            "csr.go:1] x",
+            " csr.go:1 x",
+        ] {
             assert_eq!(about_the_certificate(line), None, "{line}");
         }
     }

@@ -30,11 +30,19 @@ const ASK: Duration = Duration::from_millis(250);
 const KUBELET_CERTIFICATE: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
 /// Kubeconfig and server for reading the Node object. A control plane uses its own API server, whose certificate includes this address
 /// in joinder's configuration. A worker uses the kubelet's credentials, which can read only its own Node.
-const ACCESS: [(&str, Option<&str>); 2] = [(kube::ADMIN_CONF, Some("https://127.0.0.1:6443")), ("/etc/kubernetes/kubelet.conf", None)];
+const ACCESS: [(&str, Option<&str>); 2] = [
+    (kube::ADMIN_CONF, Some("https://127.0.0.1:6443")),
+    ("/etc/kubernetes/kubelet.conf", None),
+];
 
 /// Reports on the node called `node`.
 pub(super) async fn meter(node: &str, log: Option<String>, every: Duration, answers: &Answers) {
-    tokio::join!(measure(every, answers), follow_etcd(log, answers), register(node, answers), kubelet_log::follow(answers));
+    tokio::join!(
+        measure(every, answers),
+        follow_etcd(log, answers),
+        register(node, answers),
+        kubelet_log::follow(answers)
+    );
 }
 
 /// Reports usage, metrics, and processes that have started.
@@ -45,11 +53,27 @@ async fn measure(every: Duration, answers: &Answers) {
     loop {
         let began = Instant::now();
         for (component, times) in starts.look(&proc) {
-            answers.notice(component.started(), Notice::ProcessStarted { component: component.name, times });
+            answers.notice(
+                component.started(),
+                Notice::ProcessStarted {
+                    component: component.name,
+                    times,
+                },
+            );
         }
         let mut used: BTreeMap<String, Usage> = BTreeMap::new();
-        used.extend(groups.node(&proc).ok().map(|usage| ("node".to_owned(), usage)));
-        used.extend(starts.running.iter().map(|component| (component.name.clone(), groups.component(&proc, component))));
+        used.extend(
+            groups
+                .node(&proc)
+                .ok()
+                .map(|usage| ("node".to_owned(), usage)),
+        );
+        used.extend(
+            starts
+                .running
+                .iter()
+                .map(|component| (component.name.clone(), groups.component(&proc, component))),
+        );
         let seen = Stamp::now();
         // port 2381 answers even if the member serves no clients
         let metrics = match kube::plain(METRICS, "/metrics").await {
@@ -58,7 +82,11 @@ async fn measure(every: Duration, answers: &Answers) {
         };
         let fresh = metrics.filter(|metrics| told.as_ref() != Some(metrics));
         told = fresh.clone().or(told);
-        answers.say(CallResult::Metered { seen, used, metrics: fresh });
+        answers.say(CallResult::Metered {
+            seen,
+            used,
+            metrics: fresh,
+        });
         sleep_until(began + every).await;
     }
 }
@@ -74,7 +102,10 @@ impl Starts {
     /// The components that have started since the last call. Searches all processes only if a component is missing.
     fn look(&mut self, proc: &Proc) -> Vec<(Component, u32)> {
         self.running.retain(|component| proc.runs(component));
-        let missing: Vec<&str> = COMPONENTS.into_iter().filter(|name| !self.running.iter().any(|c| c.name == *name)).collect();
+        let missing: Vec<&str> = COMPONENTS
+            .into_iter()
+            .filter(|name| !self.running.iter().any(|c| c.name == *name))
+            .collect();
         if missing.is_empty() {
             return Vec::new();
         }
@@ -91,7 +122,10 @@ impl Starts {
 
 /// Reports the member list that etcd starts with, and events in its log.
 async fn follow_etcd(log: Option<String>, answers: &Answers) {
-    let (mut manifest, mut log) = (Manifest::of_node(), log.map_or_else(EtcdLog::of_node, EtcdLog::of_file));
+    let (mut manifest, mut log) = (
+        Manifest::of_node(),
+        log.map_or_else(EtcdLog::of_node, EtcdLog::of_file),
+    );
     loop {
         if let Some(said) = manifest.look() {
             answers.notice(Stamp::now(), said);
@@ -109,7 +143,9 @@ async fn register(node: &str, answers: &Answers) {
     let (mut registered, mut ready) = (true, true);
     loop {
         // the modification time of the link, which is replaced with each certificate
-        let made = std::fs::symlink_metadata(KUBELET_CERTIFICATE).and_then(|file| file.modified()).ok();
+        let made = std::fs::symlink_metadata(KUBELET_CERTIFICATE)
+            .and_then(|file| file.modified())
+            .ok();
         if made != certificate {
             certificate = made;
             // a renewal is not a new registration: before a registration there is no certificate
@@ -119,9 +155,13 @@ async fn register(node: &str, answers: &Answers) {
             }
         }
         if !ready && certificate.is_some() {
-            let name = std::fs::read(KUBELET_CERTIFICATE).ok().and_then(|pem| node_name_in(&pem));
+            let name = std::fs::read(KUBELET_CERTIFICATE)
+                .ok()
+                .and_then(|pem| node_name_in(&pem));
             let path = format!("/api/v1/nodes/{}", name.as_deref().unwrap_or(node));
-            let access = ACCESS.into_iter().find(|(kubeconfig, _)| Path::new(kubeconfig).exists());
+            let access = ACCESS
+                .into_iter()
+                .find(|(kubeconfig, _)| Path::new(kubeconfig).exists());
             let (kubeconfig, server) = access.unwrap_or(ACCESS[0]);
             if let Ok((200, body)) = kube::get(kubeconfig, server, &path).await {
                 let seen = Stamp::now();
@@ -143,7 +183,12 @@ async fn register(node: &str, answers: &Answers) {
 fn node_name_in(pem: &[u8]) -> Option<String> {
     let der = CertificateDer::from_pem_slice(pem).ok()?;
     let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
-    let user = certificate.subject().iter_common_name().next()?.as_str().ok()?;
+    let user = certificate
+        .subject()
+        .iter_common_name()
+        .next()?
+        .as_str()
+        .ok()?;
 
     user.strip_prefix("system:node:").map(str::to_owned)
 }
@@ -151,7 +196,10 @@ fn node_name_in(pem: &[u8]) -> Option<String> {
 /// Is this Node object Ready?
 pub fn is_ready(node: &Value) -> bool {
     let conditions = node["status"]["conditions"].as_array();
-    conditions.is_some_and(|all| all.iter().any(|c| c["type"] == "Ready" && c["status"] == "True"))
+    conditions.is_some_and(|all| {
+        all.iter()
+            .any(|c| c["type"] == "Ready" && c["status"] == "True")
+    })
 }
 
 #[cfg(test)]
@@ -161,10 +209,18 @@ mod tests {
 
     #[test]
     fn each_start_of_a_component_is_told_once() {
-        let stat = |started: u64| format!("1 (kubelet) S 1 2 3 0 -1 4 5 6 7 8 9 10 11 12 13 14 15 16 {started} 18\n");
+        let stat = |started: u64| {
+            format!("1 (kubelet) S 1 2 3 0 -1 4 5 6 7 8 9 10 11 12 13 14 15 16 {started} 18\n")
+        };
         let dir = tree(&[("10/comm", "kubelet\n"), ("10/stat", &stat(700))]);
         let (proc, mut starts) = (Proc::below(dir.path()), Starts::default());
-        let mut look = || starts.look(&proc).into_iter().map(|(component, times)| (component.name, times)).collect::<Vec<_>>();
+        let mut look = || {
+            starts
+                .look(&proc)
+                .into_iter()
+                .map(|(component, times)| (component.name, times))
+                .collect::<Vec<_>>()
+        };
         assert_eq!(look(), [("kubelet".to_owned(), 1)]);
         assert_eq!(look(), []);
         std::fs::write(dir.path().join("10/stat"), stat(900)).expect("written");
@@ -176,7 +232,9 @@ mod tests {
     #[test]
     fn ready_is_what_the_condition_says() {
         let node = |status: &str| {
-            format!(r#"{{"status":{{"conditions":[{{"type":"DiskPressure","status":"True"}},{{"type":"Ready","status":"{status}"}}]}}}}"#)
+            format!(
+                r#"{{"status":{{"conditions":[{{"type":"DiskPressure","status":"True"}},{{"type":"Ready","status":"{status}"}}]}}}}"#
+            )
         };
         let is_ready = |node: &str| is_ready(&serde_json::from_str(node).unwrap_or_default());
         assert!(is_ready(&node("True")));
@@ -188,9 +246,17 @@ mod tests {
         use crate::agent::pki::{Authority, Leaf, Usage};
 
         let (authority, _) = Authority::make("kubernetes").expect("made");
-        let issued = authority.issue(&Leaf::new("system:node:master-02.lab.example", Usage::Client)).expect("issued");
+        let issued = authority
+            .issue(&Leaf::new(
+                "system:node:master-02.lab.example",
+                Usage::Client,
+            ))
+            .expect("issued");
 
-        assert_eq!(node_name_in((issued.cert + &issued.key).as_bytes()).as_deref(), Some("master-02.lab.example"));
+        assert_eq!(
+            node_name_in((issued.cert + &issued.key).as_bytes()).as_deref(),
+            Some("master-02.lab.example")
+        );
         assert_eq!(node_name_in(b""), None);
     }
 }

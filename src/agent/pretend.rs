@@ -5,19 +5,39 @@ use crate::sys::clock::Stamp;
 
 /// The reply to one request, as a line; `publish` receives each command.
 pub fn pretend(request: &str, publish: impl FnOnce(&[String])) -> String {
-    let Ok(Request { id, call }) = serde_json::from_str(request) else { return String::new() };
+    let Ok(Request { id, call }) = serde_json::from_str(request) else {
+        return String::new();
+    };
     let said = match call {
-        Call::Hello => CallResult::Hello { version: env!("CARGO_PKG_VERSION").into(), now: Stamp::now() },
+        Call::Hello => CallResult::Hello {
+            version: env!("CARGO_PKG_VERSION").into(),
+            now: Stamp::now(),
+        },
         Call::Run { argv, .. } => {
             publish(&argv);
-            CallResult::Exited { code: Some(0), signal: None }
+            CallResult::Exited {
+                code: Some(0),
+                signal: None,
+            }
         }
-        Call::Get { path, .. } if path == "/api/v1/nodes" => CallResult::Answer { status: 200, body: r#"{"items":[]}"#.into() },
-        Call::Get { .. } => CallResult::Answer { status: 200, body: String::new() },
+        Call::Get { path, .. } if path == "/api/v1/nodes" => CallResult::Answer {
+            status: 200,
+            body: r#"{"items":[]}"#.into(),
+        },
+        Call::Get { .. } => CallResult::Answer {
+            status: 200,
+            body: String::new(),
+        },
         // an empty list: no member has to be removed or waited for
-        Call::Members { .. } => CallResult::Members { members: Vec::new() },
+        Call::Members { .. } => CallResult::Members {
+            members: Vec::new(),
+        },
         // these run until they are cancelled, and have nothing to report
-        Call::Watch { .. } | Call::Meter { .. } | Call::Load { .. } | Call::Proxy | Call::Cancel { .. } => return String::new(),
+        Call::Watch { .. }
+        | Call::Meter { .. }
+        | Call::Load { .. }
+        | Call::Proxy
+        | Call::Cancel { .. } => return String::new(),
         _ => CallResult::Done,
     };
     serde_json::to_string(&Reply { id, said }).unwrap_or_default() + "\n"

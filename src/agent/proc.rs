@@ -28,7 +28,10 @@ impl Component {
         let now = Stamp::now();
         let mono = self.started.saturating_mul(TICK_US * 1_000).min(now.mono);
         let ago = Duration::from_nanos(now.mono - mono);
-        Stamp { mono, wall: now.wall.checked_sub(ago).unwrap_or(now.wall) }
+        Stamp {
+            mono,
+            wall: now.wall.checked_sub(ago).unwrap_or(now.wall),
+        }
     }
 }
 
@@ -62,16 +65,26 @@ impl Proc {
         let mut found: Vec<Component> = Vec::new();
         let entries = read_dir(&self.root).into_iter().flatten().flatten();
         for pid in entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok()) {
-            let Ok(name) = read_to_string(self.root.join(format!("{pid}/comm"))) else { continue };
+            let Ok(name) = read_to_string(self.root.join(format!("{pid}/comm"))) else {
+                continue;
+            };
             let name = name.trim_end();
             if !names.contains(&name) {
                 continue;
             }
-            let Some(started) = self.started(pid) else { continue };
+            let Some(started) = self.started(pid) else {
+                continue;
+            };
             match found.iter_mut().find(|other| other.name == name) {
-                Some(other) if other.started > started => (other.pid, other.started) = (pid, started),
+                Some(other) if other.started > started => {
+                    (other.pid, other.started) = (pid, started)
+                }
                 Some(_) => {}
-                None => found.push(Component { name: name.to_owned(), pid, started }),
+                None => found.push(Component {
+                    name: name.to_owned(),
+                    pid,
+                    started,
+                }),
             }
         }
         found
@@ -92,7 +105,10 @@ impl Proc {
         let text = read_to_string(self.root.join(format!("{pid}/cgroup"))).unwrap_or_default();
         let group = |line: &str| {
             let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
-            Some(Group { controllers: controllers.to_owned(), path: path.into() })
+            Some(Group {
+                controllers: controllers.to_owned(),
+                path: path.into(),
+            })
         };
         text.lines().filter_map(group).collect()
     }
@@ -120,15 +136,28 @@ impl Proc {
     /// Bytes received and sent, without the loopback interface.
     pub(super) fn network(&self) -> (u64, u64) {
         let text = read_to_string(self.root.join("net/dev")).unwrap_or_default();
-        let each = text.lines().skip(2).filter_map(|line| line.trim().split_once(':')).filter(|(name, _)| *name != "lo");
+        let each = text
+            .lines()
+            .skip(2)
+            .filter_map(|line| line.trim().split_once(':'))
+            .filter(|(name, _)| *name != "lo");
         each.fold((0, 0), |(received, sent), (_, numbers)| {
-            let all: Vec<u64> = numbers.split_whitespace().map(|n| n.parse().unwrap_or(0)).collect();
-            (received + all.first().unwrap_or(&0), sent + all.get(8).unwrap_or(&0))
+            let all: Vec<u64> = numbers
+                .split_whitespace()
+                .map(|n| n.parse().unwrap_or(0))
+                .collect();
+            (
+                received + all.first().unwrap_or(&0),
+                sent + all.get(8).unwrap_or(&0),
+            )
         })
     }
 
     fn stat(&self, pid: u32, field: usize) -> Option<u64> {
-        proc::stat(&read_to_string(self.root.join(format!("{pid}/stat"))).ok()?, field)
+        proc::stat(
+            &read_to_string(self.root.join(format!("{pid}/stat"))).ok()?,
+            field,
+        )
     }
 }
 
@@ -164,11 +193,22 @@ pub(super) mod tests {
         ]);
         let proc = Proc::below(dir.path());
         let found = proc.find(&["etcd", "kubelet"]);
-        assert_eq!(found, [Component { name: "etcd".into(), pid: 10, started: 700 }]);
+        assert_eq!(
+            found,
+            [Component {
+                name: "etcd".into(),
+                pid: 10,
+                started: 700
+            }]
+        );
         assert!(proc.runs(&found[0]));
         std::fs::write(dir.path().join("10/stat"), stat(900)).expect("written");
         assert!(!proc.runs(&found[0]), "another process with the same id");
-        std::fs::write(dir.path().join("10/stat"), stat(700).replace(") S ", ") Z ")).expect("written");
+        std::fs::write(
+            dir.path().join("10/stat"),
+            stat(700).replace(") S ", ") Z "),
+        )
+        .expect("written");
         assert!(!proc.runs(&found[0]), "a zombie is not running");
         assert_eq!(proc.find(&["etcd"])[0].pid, 9);
     }
@@ -178,7 +218,10 @@ pub(super) mod tests {
         let proc = Proc::of_node();
         let pid = std::process::id();
         let usage = proc.usage(pid);
-        assert!(usage.memory > 1 << 20 && usage.memory_peak >= usage.memory, "{usage:?}");
+        assert!(
+            usage.memory > 1 << 20 && usage.memory_peak >= usage.memory,
+            "{usage:?}"
+        );
         assert!(!proc.groups(pid).is_empty());
         let name = read_to_string("/proc/self/comm").expect("a name");
         let found = proc.find(&[name.trim_end()]);

@@ -45,7 +45,10 @@ impl Agent {
 
     /// The same, with additional environment variables.
     pub fn run_with(&self, argv: Vec<String>, env: BTreeMap<String, String>) -> Process {
-        Process { replies: self.call(Call::Run { argv, env }), stopped: false }
+        Process {
+            replies: self.call(Call::Run { argv, env }),
+            stopped: false,
+        }
     }
 }
 
@@ -80,7 +83,19 @@ impl Process {
     pub async fn next(&mut self) -> Result<Output, AgentError> {
         loop {
             match self.replies.next().await? {
-                CallResult::Line { pipe, seen, text, more } => return Ok(Output::Line { pipe, seen, text, more }),
+                CallResult::Line {
+                    pipe,
+                    seen,
+                    text,
+                    more,
+                } => {
+                    return Ok(Output::Line {
+                        pipe,
+                        seen,
+                        text,
+                        more,
+                    });
+                }
                 CallResult::Exited { code, signal } => return Ok(Output::Exited { code, signal }),
                 _ => {}
             }

@@ -33,8 +33,16 @@ pub(super) async fn run(
 ) -> Result<CallResult, String> {
     let (program, args) = argv.split_first().ok_or("no program named")?;
     let mut command = Command::new(program);
-    command.args(args).envs(env).process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().map_err(|e| format!("cannot start {program}: {e}"))?;
+    command
+        .args(args)
+        .envs(env)
+        .process_group(0)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
+    let mut child = command
+        .spawn()
+        .map_err(|e| format!("cannot start {program}: {e}"))?;
     let pid = child.id().unwrap_or(0);
     answers.say(CallResult::Started { pid });
     let mut readers = JoinSet::new();
@@ -48,20 +56,34 @@ pub(super) async fn run(
         status = child.wait() => status,
         () = stop.cancelled() => end_group(&mut child, pid, grace).await,
     };
-    let _ = timeout(DRAIN, async { while readers.join_next().await.is_some() {} }).await;
+    let _ = timeout(DRAIN, async {
+        while readers.join_next().await.is_some() {}
+    })
+    .await;
     let status = status.map_err(|e| format!("lost sight of {program}: {e}"))?;
-    Ok(CallResult::Exited { code: status.code(), signal: status.signal() })
+    Ok(CallResult::Exited {
+        code: status.code(),
+        signal: status.signal(),
+    })
 }
 
 /// Sends SIGTERM to the whole group, and SIGKILL to what is left after `grace`, including children that outlive the process.
-async fn end_group(child: &mut Child, pid: u32, grace: Duration) -> std::io::Result<std::process::ExitStatus> {
+async fn end_group(
+    child: &mut Child,
+    pid: u32,
+    grace: Duration,
+) -> std::io::Result<std::process::ExitStatus> {
     let group = Pid::from_raw(i32::try_from(pid).unwrap_or(0));
     // group 0 would be the agent's own group
     if group.as_raw() > 0 {
         let end = Instant::now() + grace;
         let _ = killpg(group, Signal::SIGTERM);
         let ended = timeout_at(end, child.wait()).await;
-        let patience = Patience { limit: end - Instant::now(), every: GLANCE, stop: CancellationToken::new() };
+        let patience = Patience {
+            limit: end - Instant::now(),
+            every: GLANCE,
+            stop: CancellationToken::new(),
+        };
         let empty = wait("end of the process group", &patience, || async {
             match killpg(group, None) {
                 Err(Errno::ESRCH) => Attempt::Done(()),
@@ -81,7 +103,14 @@ async fn end_group(child: &mut Child, pid: u32, grace: Duration) -> std::io::Res
 async fn forward(mut from: impl AsyncRead + Unpin, pipe: Pipe, answers: Answers) {
     let mut lines = Lines::default();
     let mut piece = vec![0; 16 * 1024];
-    let say = |text, more| answers.say(CallResult::Line { pipe, seen: Stamp::now(), text, more });
+    let say = |text, more| {
+        answers.say(CallResult::Line {
+            pipe,
+            seen: Stamp::now(),
+            text,
+            more,
+        })
+    };
     while let Ok(n) = from.read(&mut piece).await {
         if n == 0 {
             break;

@@ -28,7 +28,10 @@ const LAST_WORDS: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// If the input cannot be read.
-pub async fn serve(input: impl AsyncRead + Unpin, output: impl AsyncWrite + Unpin + Send + 'static) -> std::io::Result<()> {
+pub async fn serve(
+    input: impl AsyncRead + Unpin,
+    output: impl AsyncWrite + Unpin + Send + 'static,
+) -> std::io::Result<()> {
     Groups::of_node().leave_root(&Proc::of_node());
     serve_with(input, output, GRACE).await
 }
@@ -42,7 +45,9 @@ async fn serve_with(
     let mut writer = JoinSet::new();
     writer.spawn(async move {
         while let Some(reply) = replies.recv().await {
-            let Ok(mut line) = serde_json::to_vec(&reply) else { continue };
+            let Ok(mut line) = serde_json::to_vec(&reply) else {
+                continue;
+            };
             line.push(b'\n');
             if output.write_all(&line).await.is_err() || output.flush().await.is_err() {
                 break;
@@ -71,7 +76,10 @@ async fn serve_with(
             }
         };
         match serde_json::from_slice(&line) {
-            Ok(Request { call: Call::Cancel { of }, .. }) => {
+            Ok(Request {
+                call: Call::Cancel { of },
+                ..
+            }) => {
                 if let Some(token) = running.get(&of) {
                     token.cancel();
                 }
@@ -87,7 +95,11 @@ async fn serve_with(
             }
             Err(e) => {
                 let why = format!("not a request: {e}: {}", String::from_utf8_lossy(&line));
-                Answers { id: 0, to: to.clone() }.say(CallResult::Failed { why });
+                Answers {
+                    id: 0,
+                    to: to.clone(),
+                }
+                .say(CallResult::Failed { why });
             }
         }
     };
@@ -95,17 +107,34 @@ async fn serve_with(
     while calls.join_next().await.is_some() {}
     // the writer ends when nobody can send any more
     drop(to);
-    let _ = timeout(LAST_WORDS, async { while writer.join_next().await.is_some() {} }).await;
+    let _ = timeout(LAST_WORDS, async {
+        while writer.join_next().await.is_some() {}
+    })
+    .await;
     read
 }
 
-async fn carry_out(call: Call, answers: Answers, stop: CancellationToken, grace: Duration, script: Script) {
+async fn carry_out(
+    call: Call,
+    answers: Answers,
+    stop: CancellationToken,
+    grace: Duration,
+    script: Script,
+) {
     let last = match call {
         Call::Run { argv, env } => run::run(&argv, &env, &answers, &stop, grace).await,
         Call::Proxy => {
             let heard = answers.clone();
-            let ended = proxy::serve(Path::new(watch::PKI), script, Arc::new(move |said| heard.say(said)), &stop).await;
-            ended.map(|()| CallResult::Done).map_err(|why| format!("the proxy of etcd's calls: {why}"))
+            let ended = proxy::serve(
+                Path::new(watch::PKI),
+                script,
+                Arc::new(move |said| heard.say(said)),
+                &stop,
+            )
+            .await;
+            ended
+                .map(|()| CallResult::Done)
+                .map_err(|why| format!("the proxy of etcd's calls: {why}"))
         }
         // etcd would make the change although nobody waits for it
         Call::Change { etcd, change } => Ok(watch::change(&etcd, &change).await),
@@ -120,9 +149,19 @@ async fn carry_out(call: Call, answers: Answers, stop: CancellationToken, grace:
 }
 
 /// The last reply to a call that can be dropped at any time.
-async fn answer(call: Call, answers: &Answers, stop: &CancellationToken, script: &Script) -> Result<CallResult, String> {
+async fn answer(
+    call: Call,
+    answers: &Answers,
+    stop: &CancellationToken,
+    script: &Script,
+) -> Result<CallResult, String> {
     match call {
-        Call::Hello => return Ok(CallResult::Hello { version: env!("CARGO_PKG_VERSION").into(), now: Stamp::now() }),
+        Call::Hello => {
+            return Ok(CallResult::Hello {
+                version: env!("CARGO_PKG_VERSION").into(),
+                now: Stamp::now(),
+            });
+        }
         Call::Cri { socket } => cri::ready(&socket).await?,
         Call::Get { server, path } => {
             let (status, body) = kube::get(kube::ADMIN_CONF, Some(&server), &path).await?;
@@ -134,27 +173,59 @@ async fn answer(call: Call, answers: &Answers, stop: &CancellationToken, script:
         }
         Call::Watch { etcd, every, busy } => watch::watch(etcd, every, busy, answers).await,
         Call::Meter { node, every, log } => meter::meter(&node, log, every, answers).await,
-        Call::Members { etcd } => return Ok(CallResult::Members { members: watch::settled_members(&etcd).await? }),
+        Call::Members { etcd } => {
+            return Ok(CallResult::Members {
+                members: watch::settled_members(&etcd).await?,
+            });
+        }
         Call::DataHash { etcd, revision } => {
             let hash = watch::data_hash(&etcd, revision).await?;
             answers.notice(Stamp::now(), hash);
         }
-        Call::Put { etcd, entries, size } => return Ok(watch::put(&etcd, entries, size).await),
+        Call::Put {
+            etcd,
+            entries,
+            size,
+        } => return Ok(watch::put(&etcd, entries, size).await),
         Call::Spawn { argv, env, log } => daemon::spawn(&argv, &env, &log).await?,
         Call::End { program, kill } => daemon::end(&program, kill, stop).await?,
         Call::Runs { program } => drop(daemon::find(&program)?),
-        Call::Usage => return Ok(CallResult::Used { usage: Groups::of_node().node(&Proc::of_node())? }),
+        Call::Usage => {
+            return Ok(CallResult::Used {
+                usage: Groups::of_node().node(&Proc::of_node())?,
+            });
+        }
         Call::Disturb { disturb } => script.add(disturb),
         Call::Lift { key } => script.lift(&key),
         Call::Load { load } => load::run(&load, answers).await,
-        Call::Preload { etcd, prefix, bytes } => load::preload(&etcd, &prefix, bytes).await?,
-        Call::Kept { etcd, prefix, node } => return Ok(CallResult::Kept { kept: load::kept(&etcd, &prefix, &node).await? }),
-        Call::Inspect { options } => {
-            let inspection = Box::pin(inspect::inspect(&options)).await.map_err(|e| e.to_string())?;
-            return Ok(CallResult::Inspected { inspection: Box::new(inspection) });
+        Call::Preload {
+            etcd,
+            prefix,
+            bytes,
+        } => load::preload(&etcd, &prefix, bytes).await?,
+        Call::Kept { etcd, prefix, node } => {
+            return Ok(CallResult::Kept {
+                kept: load::kept(&etcd, &prefix, &node).await?,
+            });
         }
-        Call::Reach { urls, etcd, retry_for } => {
-            return Ok(CallResult::Reached { neighbour: inspect::reach(&urls, &etcd, retry_for).await.map_err(|e| e.to_string())? });
+        Call::Inspect { options } => {
+            let inspection = Box::pin(inspect::inspect(&options))
+                .await
+                .map_err(|e| e.to_string())?;
+            return Ok(CallResult::Inspected {
+                inspection: Box::new(inspection),
+            });
+        }
+        Call::Reach {
+            urls,
+            etcd,
+            retry_for,
+        } => {
+            return Ok(CallResult::Reached {
+                neighbour: inspect::reach(&urls, &etcd, retry_for)
+                    .await
+                    .map_err(|e| e.to_string())?,
+            });
         }
         Call::Run { .. } | Call::Proxy | Call::Change { .. } | Call::Cancel { .. } => {}
     }
@@ -186,7 +257,11 @@ mod tests {
             let mut agent = JoinSet::new();
             agent.spawn(serve_with(input, output, grace));
             let (replies, input) = split(ours);
-            Self { input, replies: BufReader::new(replies).lines(), agent }
+            Self {
+                input,
+                replies: BufReader::new(replies).lines(),
+                agent,
+            }
         }
 
         fn new() -> Self {
@@ -195,16 +270,30 @@ mod tests {
 
         async fn ask(&mut self, id: u64, call: Call) {
             let line = serde_json::to_string(&Request { id, call }).expect("JSON") + "\n";
-            self.input.write_all(line.as_bytes()).await.expect("written");
+            self.input
+                .write_all(line.as_bytes())
+                .await
+                .expect("written");
         }
 
         async fn sh(&mut self, id: u64, script: &str) {
             let argv = ["sh", "-c", script].map(str::to_owned).into();
-            self.ask(id, Call::Run { argv, env: BTreeMap::from([("GREETING".into(), "hello".into())]) }).await;
+            self.ask(
+                id,
+                Call::Run {
+                    argv,
+                    env: BTreeMap::from([("GREETING".into(), "hello".into())]),
+                },
+            )
+            .await;
         }
 
         async fn next(&mut self) -> Reply {
-            let line = timeout(LONG, self.replies.next_line()).await.expect("in time").expect("read").expect("more to come");
+            let line = timeout(LONG, self.replies.next_line())
+                .await
+                .expect("in time")
+                .expect("read")
+                .expect("more to come");
             serde_json::from_str(&line).expect("a reply")
         }
 
@@ -230,7 +319,9 @@ mod tests {
         /// Ends the agent's input and waits for the agent.
         async fn hang_up(mut self) {
             self.input.shutdown().await.expect("shut down");
-            let ended = timeout(LONG, self.agent.join_next()).await.expect("the agent ends with its input");
+            let ended = timeout(LONG, self.agent.join_next())
+                .await
+                .expect("the agent ends with its input");
             ended.expect("it ran").expect("no panic").expect("no error");
         }
     }
@@ -238,7 +329,8 @@ mod tests {
     /// Is the process running? A zombie is not: it has exited, but its exit code was not collected.
     fn runs(pid: &str) -> bool {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-        stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with('Z'))
+        stat.rsplit_once(") ")
+            .is_some_and(|(_, rest)| !rest.starts_with('Z'))
     }
 
     async fn gone(pid: &str) {
@@ -254,17 +346,44 @@ mod tests {
     #[tokio::test]
     async fn a_process_gives_its_lines_and_its_exit_code() {
         let mut host = Host::new();
-        host.sh(7, "echo $GREETING; echo oops >&2; printf 'no newline'; exit 3").await;
+        host.sh(
+            7,
+            "echo $GREETING; echo oops >&2; printf 'no newline'; exit 3",
+        )
+        .await;
         let mut lines = Vec::new();
         let exited = loop {
             match host.next().await {
-                Reply { id: 7, said: CallResult::Line { pipe, text, .. } } => lines.push((pipe, text)),
-                Reply { id: 7, said: said @ CallResult::Exited { .. } } => break said,
-                Reply { said, .. } => assert!(matches!(said, CallResult::Started { .. }), "{said:?}"),
+                Reply {
+                    id: 7,
+                    said: CallResult::Line { pipe, text, .. },
+                } => lines.push((pipe, text)),
+                Reply {
+                    id: 7,
+                    said: said @ CallResult::Exited { .. },
+                } => break said,
+                Reply { said, .. } => {
+                    assert!(matches!(said, CallResult::Started { .. }), "{said:?}")
+                }
             }
         };
-        assert!(matches!(exited, CallResult::Exited { code: Some(3), signal: None }), "{exited:?}");
-        let of = |wanted| lines.iter().filter(|(pipe, _)| *pipe == wanted).map(|(_, text)| text.as_str()).collect::<Vec<_>>();
+        assert!(
+            matches!(
+                exited,
+                CallResult::Exited {
+                    code: Some(3),
+                    signal: None
+                }
+            ),
+            "{exited:?}"
+        );
+        let of = |wanted| {
+            lines
+                .iter()
+                .filter(|(pipe, _)| *pipe == wanted)
+                .map(|(_, text)| text.as_str())
+                .collect::<Vec<_>>()
+        };
         assert_eq!(of(super::super::Pipe::Out), ["hello", "no newline"]);
         assert_eq!(of(super::super::Pipe::Err), ["oops"]);
         host.hang_up().await;
@@ -273,13 +392,24 @@ mod tests {
     #[tokio::test]
     async fn a_program_that_is_not_there_is_told() {
         let mut host = Host::new();
-        host.ask(1, Call::Run { argv: vec!["/no/such/program".into()], env: BTreeMap::new() }).await;
+        host.ask(
+            1,
+            Call::Run {
+                argv: vec!["/no/such/program".into()],
+                env: BTreeMap::new(),
+            },
+        )
+        .await;
         let said = host.last().await;
-        assert!(matches!(&said, CallResult::Failed { why } if why.contains("cannot start /no/such/program")), "{said:?}");
+        assert!(
+            matches!(&said, CallResult::Failed { why } if why.contains("cannot start /no/such/program")),
+            "{said:?}"
+        );
     }
 
     /// A shell whose child ignores SIGTERM; the child prints its process id.
-    const STUBBORN_CHILD: &str = "sh -c 'trap \"\" TERM; echo $$; while :; do sleep 0.1; done' & wait";
+    const STUBBORN_CHILD: &str =
+        "sh -c 'trap \"\" TERM; echo $$; while :; do sleep 0.1; done' & wait";
 
     #[tokio::test]
     async fn cancel_kills_the_whole_group_also_what_ignores_the_polite_signal() {
@@ -289,18 +419,37 @@ mod tests {
         assert!(runs(&child));
         host.ask(2, Call::Cancel { of: 1 }).await;
         let said = host.last().await;
-        assert!(matches!(said, CallResult::Exited { signal: Some(15), .. }), "{said:?}");
+        assert!(
+            matches!(
+                said,
+                CallResult::Exited {
+                    signal: Some(15),
+                    ..
+                }
+            ),
+            "{said:?}"
+        );
         gone(&child).await;
     }
 
     #[tokio::test]
     async fn what_does_not_end_in_its_grace_is_killed() {
         let mut host = Host::new();
-        host.sh(1, &format!("trap '' TERM; {STUBBORN_CHILD}; sleep 100")).await;
+        host.sh(1, &format!("trap '' TERM; {STUBBORN_CHILD}; sleep 100"))
+            .await;
         let child = host.line().await;
         host.ask(2, Call::Cancel { of: 1 }).await;
         let said = host.last().await;
-        assert!(matches!(said, CallResult::Exited { signal: Some(9), .. }), "{said:?}");
+        assert!(
+            matches!(
+                said,
+                CallResult::Exited {
+                    signal: Some(9),
+                    ..
+                }
+            ),
+            "{said:?}"
+        );
         gone(&child).await;
     }
 
@@ -308,9 +457,16 @@ mod tests {
     async fn a_child_has_its_grace_too_after_its_parent_has_ended() {
         let dir = tempfile::tempdir().expect("a folder");
         let done = dir.path().join("done");
-        let tidy = format!("trap 'sleep 0.3; touch {}; exit' TERM; echo $$; while :; do sleep 0.05; done", done.display());
+        let tidy = format!(
+            "trap 'sleep 0.3; touch {}; exit' TERM; echo $$; while :; do sleep 0.05; done",
+            done.display()
+        );
         let mut host = Host::with_grace(Duration::from_secs(5));
-        host.sh(1, &format!("sh -c \"{}\" & wait", tidy.replace("$$", "\\$\\$"))).await;
+        host.sh(
+            1,
+            &format!("sh -c \"{}\" & wait", tidy.replace("$$", "\\$\\$")),
+        )
+        .await;
         let child = host.line().await;
         host.ask(2, Call::Cancel { of: 1 }).await;
         host.last().await;
@@ -335,29 +491,54 @@ mod tests {
         let mut host = Host::new();
         host.sh(1, "sleep 15 & echo $!").await;
         let child = host.line().await;
-        let said = timeout(Duration::from_secs(5), host.last()).await.expect("it ends while its child holds the pipe");
-        assert!(matches!(said, CallResult::Exited { code: Some(0), .. }), "{said:?}");
-        assert!(runs(&child), "a daemon that a command leaves behind keeps running");
+        let said = timeout(Duration::from_secs(5), host.last())
+            .await
+            .expect("it ends while its child holds the pipe");
+        assert!(
+            matches!(said, CallResult::Exited { code: Some(0), .. }),
+            "{said:?}"
+        );
+        assert!(
+            runs(&child),
+            "a daemon that a command leaves behind keeps running"
+        );
         host.hang_up().await;
     }
 
     #[tokio::test]
     async fn garbage_is_answered_and_the_next_request_too() {
         let mut host = Host::new();
-        for garbage in [&b"hello\n"[..], b"{\"id\": 1, \"call\": {\"do\": \"fly\"}}\n", b"\xff\xfe\n"] {
+        for garbage in [
+            &b"hello\n"[..],
+            b"{\"id\": 1, \"call\": {\"do\": \"fly\"}}\n",
+            b"\xff\xfe\n",
+        ] {
             host.input.write_all(garbage).await.expect("written");
             let reply = host.next().await;
-            assert!(matches!(&reply.said, CallResult::Failed { why } if why.starts_with("not a request")), "{reply:?}");
+            assert!(
+                matches!(&reply.said, CallResult::Failed { why } if why.starts_with("not a request")),
+                "{reply:?}"
+            );
         }
         host.ask(5, Call::Hello).await;
-        assert!(matches!(host.next().await, Reply { id: 5, said: CallResult::Hello { .. } }));
+        assert!(matches!(
+            host.next().await,
+            Reply {
+                id: 5,
+                said: CallResult::Hello { .. }
+            }
+        ));
         host.hang_up().await;
     }
 
     #[tokio::test]
     async fn an_agent_whose_answers_nobody_reads_ends_all_the_same() {
         let mut host = Host::new();
-        host.sh(1, "while :; do echo 0123456789012345678901234567890123456789; done").await;
+        host.sh(
+            1,
+            "while :; do echo 0123456789012345678901234567890123456789; done",
+        )
+        .await;
         host.line().await;
         tokio::time::sleep(Duration::from_millis(500)).await;
         host.hang_up().await;

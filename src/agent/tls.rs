@@ -15,17 +15,28 @@ pub(super) fn client(ca: &[u8], cert: &[u8], key: &[u8]) -> Result<ClientConfig,
         roots.add(cert?)?;
     }
     let (chain, key) = pair(cert, key)?;
-    Ok(ClientConfig::builder().with_root_certificates(roots).with_client_auth_cert(chain, key)?)
+    Ok(ClientConfig::builder()
+        .with_root_certificates(roots)
+        .with_client_auth_cert(chain, key)?)
 }
 
 /// A certificate and its key.
-pub(super) fn pair(cert: &[u8], key: &[u8]) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), Box<dyn Error>> {
-    Ok((CertificateDer::pem_slice_iter(cert).collect::<Result<_, _>>()?, PrivateKeyDer::from_pem_slice(key)?))
+pub(super) fn pair(
+    cert: &[u8],
+    key: &[u8],
+) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), Box<dyn Error>> {
+    Ok((
+        CertificateDer::pem_slice_iter(cert).collect::<Result<_, _>>()?,
+        PrivateKeyDer::from_pem_slice(key)?,
+    ))
 }
 
 /// A client without a certificate that accepts any server. Only for probes and health checks, which send no secret.
 pub(super) fn anonymous_client() -> ClientConfig {
-    ClientConfig::builder().dangerous().with_custom_certificate_verifier(Arc::new(AnyServer)).with_no_client_auth()
+    ClientConfig::builder()
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(AnyServer))
+        .with_no_client_auth()
 }
 
 #[derive(Debug)]
@@ -62,6 +73,8 @@ impl ServerCertVerifier for AnyServer {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        rustls::crypto::ring::default_provider().signature_verification_algorithms.supported_schemes()
+        rustls::crypto::ring::default_provider()
+            .signature_verification_algorithms
+            .supported_schemes()
     }
 }

@@ -33,19 +33,30 @@ pub(super) async fn watch(etcd: EtcdAccess, every: Duration, busy: Duration, ans
         let began = Instant::now();
         let mut sample = look(&etcd, &mut client).await;
         let pause = if is_busy(&sample) { busy } else { every };
-        let late = u32::try_from(began.elapsed().as_nanos() / pause.as_nanos().max(1)).unwrap_or(u32::MAX);
+        let late =
+            u32::try_from(began.elapsed().as_nanos() / pause.as_nanos().max(1)).unwrap_or(u32::MAX);
         looks += 1;
         missed += u64::from(late);
         (sample.looks, sample.missed) = (looks, missed);
         if sample.members.is_some() {
             // after a reset this is another member, without an earlier list
-            let id = sample.status.as_ref().map_or(MemberId(0), |status| status.id);
-            let before = listed.filter(|(of, _)| *of == id).map(|(_, at)| sample.seen.since(at));
+            let id = sample
+                .status
+                .as_ref()
+                .map_or(MemberId(0), |status| status.id);
+            let before = listed
+                .filter(|(of, _)| *of == id)
+                .map(|(_, at)| sample.seen.since(at));
             sample.gap_ms = before.map(|gap| u64::try_from(gap.as_millis()).unwrap_or(u64::MAX));
             listed = Some((id, sample.seen));
         }
-        if told.as_ref().is_none_or(|(before, at)| sample.differs(before) || at.elapsed() >= HEARTBEAT) {
-            answers.say(CallResult::Sample { sample: sample.clone() });
+        if told
+            .as_ref()
+            .is_none_or(|(before, at)| sample.differs(before) || at.elapsed() >= HEARTBEAT)
+        {
+            answers.say(CallResult::Sample {
+                sample: sample.clone(),
+            });
             told = Some((sample, Instant::now()));
             (looks, missed) = (0, 0);
         }
@@ -55,43 +66,73 @@ pub(super) async fn watch(etcd: EtcdAccess, every: Duration, busy: Duration, ans
 
 fn is_busy(sample: &EtcdSample) -> bool {
     let learning = sample.status.as_ref().is_some_and(|s| s.learner);
-    learning || sample.members.as_ref().is_some_and(|all| all.iter().any(|m| m.learner || !m.started()))
+    learning
+        || sample
+            .members
+            .as_ref()
+            .is_some_and(|all| all.iter().any(|m| m.learner || !m.started()))
 }
 
 /// A connection to the member, with this timeout for each request.
 async fn client(etcd: &EtcdAccess, limit: Duration) -> Result<Client, String> {
-    let credentials = Credentials::of(etcd).map_err(|e| format!("no certificates for etcd: {e}"))?;
-    Client::new(&etcd.address, &credentials, limit).await.map_err(|e| e.to_string())
+    let credentials =
+        Credentials::of(etcd).map_err(|e| format!("no certificates for etcd: {e}"))?;
+    Client::new(&etcd.address, &credentials, limit)
+        .await
+        .map_err(|e| e.to_string())
 }
 
 /// The member list, after a linearizable read on the node's own member.
 pub(super) async fn settled_members(etcd: &EtcdAccess) -> Result<Vec<Member>, String> {
-    client(etcd, LIMIT).await?.settled_members().await.map_err(|e| e.to_string())
+    client(etcd, LIMIT)
+        .await?
+        .settled_members()
+        .await
+        .map_err(|e| e.to_string())
 }
 
 /// The hash of all data of the node's own member, up to this revision or to the newest one.
 pub(super) async fn data_hash(etcd: &EtcdAccess, revision: Option<u64>) -> Result<Notice, String> {
-    client(etcd, HASH).await?.data_hash(revision).await.map_err(|e| e.to_string())
+    client(etcd, HASH)
+        .await?
+        .data_hash(revision)
+        .await
+        .map_err(|e| e.to_string())
 }
 
 /// Changes the member list through the node's own member; returns the new list.
 pub(super) async fn change(etcd: &EtcdAccess, change: &MemberChange) -> CallResult {
     match client(etcd, CHANGE).await {
-        Ok(client) => client.change(change).await.map_or_else(|error| refused(&error), |members| CallResult::Members { members }),
-        Err(why) => CallResult::Refused { why, failure: Failure::NotSent },
+        Ok(client) => client.change(change).await.map_or_else(
+            |error| refused(&error),
+            |members| CallResult::Members { members },
+        ),
+        Err(why) => CallResult::Refused {
+            why,
+            failure: Failure::NotSent,
+        },
     }
 }
 
 /// Writes entries to the node's own member.
 pub(super) async fn put(etcd: &EtcdAccess, entries: u32, size: usize) -> CallResult {
     match client(etcd, CHANGE).await {
-        Ok(client) => client.fill(entries, size).await.map_or_else(|error| refused(&error), |()| CallResult::Done),
-        Err(why) => CallResult::Refused { why, failure: Failure::NotSent },
+        Ok(client) => client
+            .fill(entries, size)
+            .await
+            .map_or_else(|error| refused(&error), |()| CallResult::Done),
+        Err(why) => CallResult::Refused {
+            why,
+            failure: Failure::NotSent,
+        },
     }
 }
 
 fn refused(error: &EtcdError) -> CallResult {
-    CallResult::Refused { why: error.to_string(), failure: error.failure }
+    CallResult::Refused {
+        why: error.to_string(),
+        failure: error.failure,
+    }
 }
 
 /// One sample. `kept`: the connection, which is opened again after each failure.
@@ -109,7 +150,15 @@ async fn look(etcd: &EtcdAccess, kept: &mut Option<Client>) -> EtcdSample {
         }
         Err(why) => (None, None, Some(why)),
     };
-    EtcdSample { seen: Stamp::now(), members, status, error, gap_ms: None, looks: 0, missed: 0 }
+    EtcdSample {
+        seen: Stamp::now(),
+        members,
+        status,
+        error,
+        gap_ms: None,
+        looks: 0,
+        missed: 0,
+    }
 }
 
 async fn connect(etcd: &EtcdAccess) -> Result<Client, String> {
@@ -124,5 +173,15 @@ async fn connect(etcd: &EtcdAccess) -> Result<Client, String> {
 
 /// The first error. It is normal that a learner refuses to return its member list.
 fn first_trouble(status: Option<&EtcdError>, members: Option<&EtcdError>) -> Option<String> {
-    status.or(members.filter(|e| !matches!(e.failure, Failure::Refused { why: Some(Refusal::Learner), .. }))).map(ToString::to_string)
+    status
+        .or(members.filter(|e| {
+            !matches!(
+                e.failure,
+                Failure::Refused {
+                    why: Some(Refusal::Learner),
+                    ..
+                }
+            )
+        }))
+        .map(ToString::to_string)
 }

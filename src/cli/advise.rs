@@ -23,7 +23,9 @@ const EVERY: Duration = Duration::from_millis(500);
 
 pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> Ended {
     let signals = Signals::listen();
-    let Some(advice) = signals.end(sample(name, &signals).await)? else { return Ok(signals.or(Exit::Inconclusive)) };
+    let Some(advice) = signals.end(sample(name, &signals).await)? else {
+        return Ok(signals.or(Exit::Inconclusive));
+    };
     match output {
         Some(WatchOutput::Json) => show::json(&serde_json::to_value(&advice).unwrap_or_default()),
         None => show::write(&plain(&text(name, &advice))),
@@ -46,9 +48,16 @@ async fn sample(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>>
     let cluster = cluster::attach(&runtime, name, ATTACH).await?;
     if cluster.is_etcd_alone() {
         let hint = format!("`joinder watch --name {name}` shows its members");
-        anyhow::bail!(EnvironmentError(format!("cluster {name:?} runs only etcd, so no control plane can join it; {hint}")));
+        anyhow::bail!(EnvironmentError(format!(
+            "cluster {name:?} runs only etcd, so no control plane can join it; {hint}"
+        )));
     }
-    let absent: Vec<_> = cluster.absent.iter().filter(|node| node.role == Role::ControlPlane).cloned().collect();
+    let absent: Vec<_> = cluster
+        .absent
+        .iter()
+        .filter(|node| node.role == Role::ControlPlane)
+        .cloned()
+        .collect();
     let observer = Observer::start(&cluster.nodes, &Bus::new());
     let end = Instant::now() + ENOUGH;
     loop {
@@ -66,10 +75,24 @@ async fn sample(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>>
 }
 
 fn text(name: &str, advice: &Advice) -> String {
-    let mut text = format!("may the next control plane join {name}? {}\n", advice.answer.words());
-    let width = advice.rules.iter().map(|finding| finding.rule.len()).max().unwrap_or_default();
+    let mut text = format!(
+        "may the next control plane join {name}? {}\n",
+        advice.answer.words()
+    );
+    let width = advice
+        .rules
+        .iter()
+        .map(|finding| finding.rule.len())
+        .max()
+        .unwrap_or_default();
     for finding in &advice.rules {
-        let _ = writeln!(text, "  {:<11}  {:<width$}  {}", finding.answer.words(), finding.rule, finding.saw);
+        let _ = writeln!(
+            text,
+            "  {:<11}  {:<width$}  {}",
+            finding.answer.words(),
+            finding.rule,
+            finding.saw
+        );
         if finding.answer != Answer::Yes {
             let remedy = finding.remedy.as_ref().map(|remedy| ("do", remedy));
             for (word, more) in remedy.into_iter().chain([("rule", &finding.source)]) {
@@ -94,10 +117,26 @@ mod tests {
             remedy: (answer != Answer::Yes).then(|| "wait until it is promoted".to_owned()),
             source: "etcd: too many learner members".into(),
         };
-        let rules = vec![finding("quorum", Answer::Yes, "a list"), finding("learner-limit", Answer::No, "1 of 1 learners")];
+        let rules = vec![
+            finding("quorum", Answer::Yes, "a list"),
+            finding("learner-limit", Answer::No, "1 of 1 learners"),
+        ];
         let want = "may the next control plane join demo? no\n  yes          quorum         a list\n  no           learner-limit  1 of 1 learners\n                              do: wait until it is promoted\n                              rule: etcd: too many learner members\n";
-        assert_eq!(text("demo", &Advice { answer: Answer::No, rules }), want);
-        for (answer, code) in [(Answer::Yes, 0), (Answer::No, 100), (Answer::CannotTell, 102)] {
+        assert_eq!(
+            text(
+                "demo",
+                &Advice {
+                    answer: Answer::No,
+                    rules
+                }
+            ),
+            want
+        );
+        for (answer, code) in [
+            (Answer::Yes, 0),
+            (Answer::No, 100),
+            (Answer::CannotTell, 102),
+        ] {
             assert_eq!(exit(answer).code(), code);
         }
     }

@@ -69,7 +69,8 @@ impl OutputArgs {
     /// The requested format, or the default: a table for people, names for other programs. kinder always prints names.
     pub(super) fn format(self, is_kinder: bool) -> Output {
         let table = !is_kinder && std::io::stdout().is_terminal();
-        self.output.unwrap_or(if table { Output::Table } else { Output::Name })
+        self.output
+            .unwrap_or(if table { Output::Table } else { Output::Name })
     }
 }
 

@@ -6,7 +6,9 @@ use anyhow::anyhow;
 use clap::Args;
 
 use super::{Ended, Exit, Failure, Signals, diag};
-use crate::engine::image::{self, Built, EtcdPlan, ImageError, ImagePlan, Source, default_versions};
+use crate::engine::image::{
+    self, Built, EtcdPlan, ImageError, ImagePlan, Source, default_versions,
+};
 use crate::sys::env;
 
 #[derive(Debug, Args)]
@@ -43,7 +45,12 @@ pub(super) struct EtcdImageArgs {
     #[arg(long, value_name = "VERSION", default_value = default_versions::ETCD)]
     etcd_version: String,
     /// Where etcd comes from: `go` (its modules), `debian` (apt's version), or a folder with etcd and etcdctl
-    #[arg(long, value_name = "go|debian|PATH", default_value = "go", conflicts_with = "etcd_version")]
+    #[arg(
+        long,
+        value_name = "go|debian|PATH",
+        default_value = "go",
+        conflicts_with = "etcd_version"
+    )]
     source: String,
     /// Name of the image [default: joinder/etcd:vVERSION]
     #[arg(long)]
@@ -83,10 +90,19 @@ pub(super) fn base_image() -> Ended {
 pub(super) async fn node_image(args: NodeImageArgs) -> Ended {
     let etcd = args.etcd.map_or(Source::Go(args.etcd_version), Source::Dir);
     let plan = ImagePlan::new(&args.kubernetes, &etcd, args.image.as_deref(), args.mirror);
-    let Some(plan) = planned(plan, args.dry_run)? else { return Ok(Exit::Passed) };
+    let Some(plan) = planned(plan, args.dry_run)? else {
+        return Ok(Exit::Passed);
+    };
     let signals = Signals::listen();
     let runtime = signals.runtime().await?;
-    let built = image::build(&plan, runtime.as_ref(), &env::cache_dir(), &signals.stop, &diag::say).await;
+    let built = image::build(
+        &plan,
+        runtime.as_ref(),
+        &env::cache_dir(),
+        &signals.stop,
+        &diag::say,
+    )
+    .await;
     Ok(finish(&signals.end(built)?))
 }
 
@@ -97,17 +113,33 @@ pub(super) async fn etcd_image(args: EtcdImageArgs) -> Ended {
         "debian" => EtcdPlan::of_debian(tag),
         path => EtcdPlan::new(&Source::Dir(path.trim_start_matches("path:").into()), tag),
     };
-    let Some(plan) = planned(plan, args.dry_run)? else { return Ok(Exit::Passed) };
+    let Some(plan) = planned(plan, args.dry_run)? else {
+        return Ok(Exit::Passed);
+    };
     let signals = Signals::listen();
     let runtime = signals.runtime().await?;
-    let built = image::build_etcd(&plan, runtime.as_ref(), &env::cache_dir(), &signals.stop, &diag::say).await;
+    let built = image::build_etcd(
+        &plan,
+        runtime.as_ref(),
+        &env::cache_dir(),
+        &signals.stop,
+        &diag::say,
+    )
+    .await;
     Ok(finish(&signals.end(built)?))
 }
 
 pub(super) async fn capi_managers(args: CapiManagersArgs) -> Ended {
     let signals = Signals::listen();
     let runtime = signals.runtime().await?;
-    let built = image::build_cluster_api(&args.cluster_api, runtime.as_ref(), &env::cache_dir(), &signals.stop, &diag::say).await;
+    let built = image::build_cluster_api(
+        &args.cluster_api,
+        runtime.as_ref(),
+        &env::cache_dir(),
+        &signals.stop,
+        &diag::say,
+    )
+    .await;
     Ok(finish(&signals.end(built)?))
 }
 
@@ -121,6 +153,14 @@ fn planned<P: ToString>(plan: Result<P, ImageError>, print: bool) -> Result<Opti
 }
 
 fn finish(built: &Built) -> Exit {
-    diag::say(&format!("{} {}", built.name, if built.reused { "already exists" } else { "is built" }));
+    diag::say(&format!(
+        "{} {}",
+        built.name,
+        if built.reused {
+            "already exists"
+        } else {
+            "is built"
+        }
+    ));
     diag::after_removal(&built.left)
 }

@@ -4,7 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
-use super::args::{ExecArgs, NameArgs, Output, OutputArgs, RunArgs, VarArgs, WatchArgs, WatchOutput, WorkflowArgs};
+use super::args::{
+    ExecArgs, NameArgs, Output, OutputArgs, RunArgs, VarArgs, WatchArgs, WatchOutput, WorkflowArgs,
+};
 use super::build::{BaseImageArgs, CapiManagersArgs, EtcdImageArgs, NodeImageArgs};
 use super::create::CreateArgs;
 use super::fork::{ForkArgs, SaveArgs};
@@ -39,7 +41,9 @@ pub(super) enum Command {
     #[command(subcommand, hide = true)]
     Test(Test),
     /// Report every mistake in workflows without running them
-    #[command(after_help = "Examples:\n  joinder lint workflows/\n  joinder lint my.yaml --var kubernetes=v1.36.3")]
+    #[command(
+        after_help = "Examples:\n  joinder lint workflows/\n  joinder lint my.yaml --var kubernetes=v1.36.3"
+    )]
     Lint {
         /// Workflow files, or folders that are searched for *.yaml and *.yml files
         #[arg(required = true, value_name = "FILE|DIR")]
@@ -207,7 +211,9 @@ pub(super) enum Create {
 #[derive(Debug, Subcommand)]
 pub(super) enum Delete {
     /// Delete a cluster and remove it from the kubeconfig
-    #[command(after_help = "Examples:\n  joinder delete cluster\n  joinder delete cluster --name b")]
+    #[command(
+        after_help = "Examples:\n  joinder delete cluster\n  joinder delete cluster --name b"
+    )]
     Cluster {
         #[command(flatten)]
         cluster: NameArgs,
@@ -216,7 +222,9 @@ pub(super) enum Delete {
         kubeconfig: Option<PathBuf>,
     },
     /// Delete several clusters
-    #[command(after_help = "Examples:\n  joinder delete clusters a b\n  joinder delete clusters --all")]
+    #[command(
+        after_help = "Examples:\n  joinder delete clusters a b\n  joinder delete clusters --all"
+    )]
     Clusters {
         /// Names of the clusters
         #[arg(value_name = "NAME", required_unless_present = "all")]
@@ -255,7 +263,9 @@ pub(super) enum Get {
         output: OutputArgs,
     },
     /// List the runs whose artifacts are in a folder, oldest first
-    #[command(after_help = "Examples:\n  joinder get runs\n  joinder get runs /ci/artifacts -o json")]
+    #[command(
+        after_help = "Examples:\n  joinder get runs\n  joinder get runs /ci/artifacts -o json"
+    )]
     Runs {
         /// The folder to search
         #[arg(default_value = "_artifacts")]
@@ -267,13 +277,18 @@ pub(super) enum Get {
     #[command(hide = true, visible_aliases = ["artifacts", "release-artifacts", "ci-artifacts"])]
     BuildArtifacts(FilesArgs),
     /// Print the path where kinder keeps a cluster's kubeconfig, whether or not the file exists
-    #[command(hide = true, after_help = "Examples:\n  joinder get kubeconfig-path --name b")]
+    #[command(
+        hide = true,
+        after_help = "Examples:\n  joinder get kubeconfig-path --name b"
+    )]
     KubeconfigPath {
         #[command(flatten)]
         cluster: NameArgs,
     },
     /// Print the administrator's kubeconfig
-    #[command(after_help = "Examples:\n  joinder get kubeconfig > kubeconfig\n  joinder get kubeconfig --name b --internal")]
+    #[command(
+        after_help = "Examples:\n  joinder get kubeconfig > kubeconfig\n  joinder get kubeconfig --name b --internal"
+    )]
     Kubeconfig {
         #[command(flatten)]
         cluster: NameArgs,
@@ -286,7 +301,9 @@ pub(super) enum Get {
 #[derive(Debug, Subcommand)]
 pub(super) enum Export {
     /// Write the nodes' journals, pod logs and manifests to a folder, with secrets removed
-    #[command(after_help = "Examples:\n  joinder export logs\n  joinder export logs --name b ./logs")]
+    #[command(
+        after_help = "Examples:\n  joinder export logs\n  joinder export logs --name b ./logs"
+    )]
     Logs {
         #[command(flatten)]
         cluster: NameArgs,

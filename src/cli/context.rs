@@ -18,7 +18,13 @@ pub(super) const ATTACH: Duration = Duration::from_secs(10);
 
 /// Connects to the engine. Every call has a time limit, also this one.
 pub(super) async fn engine() -> Result<Arc<dyn Runtime>, RuntimeError> {
-    let docker = limited(SHORT, "reach", "the container engine", DockerEngine::connect()).await?;
+    let docker = limited(
+        SHORT,
+        "reach",
+        "the container engine",
+        DockerEngine::connect(),
+    )
+    .await?;
     Ok(Arc::new(Deadline::new(Arc::new(docker))))
 }
 
@@ -44,9 +50,15 @@ impl Signals {
         let mut listener = JoinSet::new();
         match Handlers::install() {
             Ok(handlers) => drop(listener.spawn(handlers.listen(stop.clone(), tx))),
-            Err(e) => diag::say(&format!("warning: cannot handle signals, so Ctrl-C will leave containers behind: {e}")),
+            Err(e) => diag::say(&format!(
+                "warning: cannot handle signals, so Ctrl-C will leave containers behind: {e}"
+            )),
         }
-        Self { stop, caught, _listener: listener }
+        Self {
+            stop,
+            caught,
+            _listener: listener,
+        }
     }
 
     /// The engine and its description, unless a signal arrives first.

@@ -30,10 +30,24 @@ pub(super) async fn cp(name: &str, from: &str, to: &str) -> Ended {
 /// Exactly one side names nodes, before its only colon.
 fn parse<'a>(from: &'a str, to: &'a str) -> anyhow::Result<Transfer<'a>> {
     match (side(from)?, side(to)?) {
-        (None, None) => bail!("neither {from:?} nor {to:?} names a node; write one of them as in cp1:/etc/hosts"),
-        (Some(_), Some(_)) => bail!("both {from:?} and {to:?} name nodes; copy to this machine first"),
-        (Some((nodes, path)), None) => Ok(Transfer { is_out: true, here: to, nodes, path }),
-        (None, Some((nodes, path))) => Ok(Transfer { is_out: false, here: from, nodes, path }),
+        (None, None) => bail!(
+            "neither {from:?} nor {to:?} names a node; write one of them as in cp1:/etc/hosts"
+        ),
+        (Some(_), Some(_)) => {
+            bail!("both {from:?} and {to:?} name nodes; copy to this machine first")
+        }
+        (Some((nodes, path)), None) => Ok(Transfer {
+            is_out: true,
+            here: to,
+            nodes,
+            path,
+        }),
+        (None, Some((nodes, path))) => Ok(Transfer {
+            is_out: false,
+            here: from,
+            nodes,
+            path,
+        }),
     }
 }
 
@@ -41,21 +55,38 @@ fn parse<'a>(from: &'a str, to: &'a str) -> anyhow::Result<Transfer<'a>> {
 fn side(text: &str) -> anyhow::Result<Option<(&str, &str)>> {
     match text.split(':').collect::<Vec<_>>()[..] {
         [_] => Ok(None),
-        ["", _] | [_, ""] => Err(anyhow!("{text:?} lacks the nodes or the path; write it as in cp1:/etc/hosts")),
+        ["", _] | [_, ""] => Err(anyhow!(
+            "{text:?} lacks the nodes or the path; write it as in cp1:/etc/hosts"
+        )),
         // a local path may contain a colon, but kinder refuses it too
         [nodes, path] => Ok(Some((nodes, path))),
         _ => Err(anyhow!("{text:?} has more than one colon")),
     }
 }
 
-async fn run(name: &str, Transfer { is_out, here, nodes: wanted, path }: Transfer<'_>, signals: &Signals) -> anyhow::Result<()> {
+async fn run(
+    name: &str,
+    Transfer {
+        is_out,
+        here,
+        nodes: wanted,
+        path,
+    }: Transfer<'_>,
+    signals: &Signals,
+) -> anyhow::Result<()> {
     let file = Path::new(here);
     let copied = |node: &str, left: Result<Vec<String>, NodeError>| {
-        let (what, copy) =
-            if is_out { (format!("{node}:{path}"), format!("{path} of {node}")) } else { (here.to_owned(), format!("{here} to {node}")) };
+        let (what, copy) = if is_out {
+            (format!("{node}:{path}"), format!("{path} of {node}"))
+        } else {
+            (here.to_owned(), format!("{here} to {node}"))
+        };
         let left = left.with_context(|| format!("cannot copy {copy}"))?;
         if !left.is_empty() {
-            diag::say(&format!("warning: the copy of {what} skipped {}", left.join("; ")));
+            diag::say(&format!(
+                "warning: the copy of {what} skipped {}",
+                left.join("; ")
+            ));
         }
         anyhow::Ok(())
     };
@@ -63,14 +94,18 @@ async fn run(name: &str, Transfer { is_out, here, nodes: wanted, path }: Transfe
     let container = beside(&cluster::find(runtime.as_ref(), name).await?, wanted)?;
     let mut nodes = Vec::new();
     if container.is_none() {
-        let (selected, absent) = select(&cluster::attach(&runtime, name, ATTACH).await?, wanted).await?;
+        let (selected, absent) =
+            select(&cluster::attach(&runtime, name, ATTACH).await?, wanted).await?;
         if let Some(absent) = absent.first() {
             bail!(EnvironmentError(absent.to_string()));
         }
         nodes = selected;
     }
     if is_out && nodes.len() > 1 {
-        bail!(UsageError(format!("{wanted} matches {} nodes; name one to copy from", nodes.len())));
+        bail!(UsageError(format!(
+            "{wanted} matches {} nodes; name one to copy from",
+            nodes.len()
+        )));
     }
     let copy = async {
         // it runs no agent, so the engine copies
@@ -86,7 +121,14 @@ async fn run(name: &str, Transfer { is_out, here, nodes: wanted, path }: Transfe
             )?;
         }
         for node in &nodes {
-            copied(&node.name, if is_out { node.copy_out(path, file).await } else { node.copy_in(file, path).await })?;
+            copied(
+                &node.name,
+                if is_out {
+                    node.copy_out(path, file).await
+                } else {
+                    node.copy_in(file, path).await
+                },
+            )?;
         }
         Ok(())
     };
@@ -102,9 +144,20 @@ mod tests {
 
     #[test]
     fn just_one_side_names_nodes() {
-        let copy = |is_out, here, nodes, path| Transfer { is_out, here, nodes, path };
-        assert_eq!(parse("./a", "@cp*:/b").expect("fine"), copy(false, "./a", "@cp*", "/b"));
-        assert_eq!(parse("cp1:/a", "b").expect("fine"), copy(true, "b", "cp1", "/a"));
+        let copy = |is_out, here, nodes, path| Transfer {
+            is_out,
+            here,
+            nodes,
+            path,
+        };
+        assert_eq!(
+            parse("./a", "@cp*:/b").expect("fine"),
+            copy(false, "./a", "@cp*", "/b")
+        );
+        assert_eq!(
+            parse("cp1:/a", "b").expect("fine"),
+            copy(true, "b", "cp1", "/a")
+        );
         for (from, to, says) in [
             ("a", "b", "neither"),
             ("cp1:/a", "cp2:/a", "both"),

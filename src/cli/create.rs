@@ -97,7 +97,9 @@ impl CreateArgs {
         if called.is_kinder() {
             self.nodes_only = true;
             self.compat = true;
-            self.nodes.name.get_or_insert_with(|| kinder::DEFAULT_NAME.to_owned());
+            self.nodes
+                .name
+                .get_or_insert_with(|| kinder::DEFAULT_NAME.to_owned());
             self.nodes.image = self.nodes.image.filter(|image| !image.is_empty());
         }
         self
@@ -109,25 +111,51 @@ pub(super) async fn cluster(args: CreateArgs, called: InvokedAs) -> Ended {
     multiply_limits(args.nodes.patience);
     let spec = ClusterSpec {
         kubernetes: args.kubernetes.clone(),
-        etcd: EtcdSpec { version: args.etcd_version.clone().filter(|_| !args.external_etcd), ..EtcdSpec::default() },
+        etcd: EtcdSpec {
+            version: args.etcd_version.clone().filter(|_| !args.external_etcd),
+            ..EtcdSpec::default()
+        },
         control_planes: Some(args.control_plane_nodes),
         workers: args.worker_nodes,
         load_balancer: args.external_load_balancer.then_some(true),
         versions: args.node_version.clone(),
         ..ClusterSpec::default()
     };
-    args.kubernetes.as_deref().map(VersionRequest::parse).transpose()?;
-    args.etcd_version.as_deref().map(Version::etcd).transpose()?;
+    args.kubernetes
+        .as_deref()
+        .map(VersionRequest::parse)
+        .transpose()?;
+    args.etcd_version
+        .as_deref()
+        .map(Version::etcd)
+        .transpose()?;
 
-    let mut topology = Topology::of(&spec, args.nodes.name.as_deref())
-        .map_err(|problems| Failure(Exit::BadCommandLine, problems.iter().map(|p| format!("error: {p}")).collect::<Vec<_>>().join("\n")))?;
-    topology.extras = Extras { compat: args.compat, external_etcd: None, binds: args.volume.clone() };
+    let mut topology = Topology::of(&spec, args.nodes.name.as_deref()).map_err(|problems| {
+        Failure(
+            Exit::BadCommandLine,
+            problems
+                .iter()
+                .map(|p| format!("error: {p}"))
+                .collect::<Vec<_>>()
+                .join("\n"),
+        )
+    })?;
+    topology.extras = Extras {
+        compat: args.compat,
+        external_etcd: None,
+        binds: args.volume.clone(),
+    };
     if args.external_etcd && !args.nodes_only {
-        return Err(Exit::BadCommandLine.because(anyhow!("--external-etcd requires --nodes-only; then run `joinder do kubeadm-init`")));
+        return Err(Exit::BadCommandLine.because(anyhow!(
+            "--external-etcd requires --nodes-only; then run `joinder do kubeadm-init`"
+        )));
     }
     let plan = Plan {
         // a cluster for manual work should contain only what its user puts there
-        load: Load { off: true, ..Load::default() },
+        load: Load {
+            off: true,
+            ..Load::default()
+        },
         // this command creates a cluster and does not test it
         invariants: Invariants::none(),
         file: format!("cluster {}", topology.name),
@@ -153,11 +181,27 @@ fn tasks(args: &CreateArgs, topology: &Topology) -> Vec<Task> {
                 JoinOrder::Serial => Order::Serial,
                 JoinOrder::Parallel => Order::Parallel,
             };
-            tasks.push(Task::new("join", Step::Join(Join { order, ..Join::default() })));
+            tasks.push(Task::new(
+                "join",
+                Step::Join(Join {
+                    order,
+                    ..Join::default()
+                }),
+            ));
         }
-        let ready = NodesReady { ready: Compare::just(topology.nodes.len()), within: None, when: None };
-        let expect = Expectations { nodes: Some(ready), ..Expectations::default() };
-        tasks.push(Task { expect, ..Task::new("ready", Step::Expect) });
+        let ready = NodesReady {
+            ready: Compare::just(topology.nodes.len()),
+            within: None,
+            when: None,
+        };
+        let expect = Expectations {
+            nodes: Some(ready),
+            ..Expectations::default()
+        };
+        tasks.push(Task {
+            expect,
+            ..Task::new("ready", Step::Expect)
+        });
     }
     for (at, task) in tasks.iter_mut().enumerate() {
         (task.index, task.timeout) = (at + 1, Span(case::STEP_LIMIT));
@@ -173,11 +217,22 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
     if args.external_etcd {
         super::doctor::preflight(runtime.as_ref(), &plan.topology).await?;
         let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &diag::say)?;
-        plan.topology.extras.external_etcd =
-            Some(images::external_etcd(&plan, &args.nodes, args.etcd_version.as_deref(), &provider).await?);
+        plan.topology.extras.external_etcd = Some(
+            images::external_etcd(&plan, &args.nodes, args.etcd_version.as_deref(), &provider)
+                .await?,
+        );
     }
     let plan = &plan;
-    let mut world = case::world(plan, &args.nodes, (&run, seed), Lifetime::Kept, &runtime, &events, &signals.stop).await?;
+    let mut world = case::world(
+        plan,
+        &args.nodes,
+        (&run, seed),
+        Lifetime::Kept,
+        &runtime,
+        &events,
+        &signals.stop,
+    )
+    .await?;
     let (mut artifacts, mut file) = (None, kinder::kubeconfig_file(&plan.topology.name));
     // kinder writes no artifacts; as a task of a workflow, the workflow's folder is used
     if !called.is_kinder() {
@@ -191,8 +246,20 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
 
     let began = Stamp::now();
     let reporter = report(&events, artifacts, args.verbose, &run, about.describe());
-    let turn = ScheduledCase { plan: Arc::new(plan.clone()), round: 1, rounds: 1, seed };
-    events.publish(case::started(&turn, &[], (&world.images, &args.nodes), (1, 1), "", String::new()));
+    let turn = ScheduledCase {
+        plan: Arc::new(plan.clone()),
+        round: 1,
+        rounds: 1,
+        seed,
+    };
+    events.publish(case::started(
+        &turn,
+        &[],
+        (&world.images, &args.nodes),
+        (1, 1),
+        "",
+        String::new(),
+    ));
     case::warn(&world, &about);
     // Keep the cluster on success; after a failure remove it unless --retain is set.
     let mut result = runner::run(plan, &mut world, &signals.stop, true).await;
@@ -201,28 +268,50 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
         result.left = runner::clean_up(&mut world, &signals.stop).await.is_err();
     }
     let exit = signals.or(Exit::of(&result, signals.caught()));
-    events.publish(Event::RunFinished { exit: exit.code(), took: Stamp::now().since(began) });
+    events.publish(Event::RunFinished {
+        exit: exit.code(),
+        took: Stamp::now().since(began),
+    });
     events.close();
     reporter.join_all().await;
     if !failed {
         let mut own = args.kubeconfig.clone().filter(|_| !args.nodes_only);
         if !args.nodes_only {
-            let exported = kubeconfig::export(&plan.topology.name, own.as_deref(), false, called).await;
+            let exported =
+                kubeconfig::export(&plan.topology.name, own.as_deref(), false, called).await;
             if let Err(Failure(_, why)) = exported {
-                diag::say(&format!("warning: the cluster runs, but kubectl does not know it: {}", why.trim_start_matches("error: ")));
+                diag::say(&format!(
+                    "warning: the cluster runs, but kubectl does not know it: {}",
+                    why.trim_start_matches("error: ")
+                ));
                 own = file;
             }
         }
-        diag::say(&hint(&plan.topology.name, args.nodes_only, own.as_deref(), called));
+        diag::say(&hint(
+            &plan.topology.name,
+            args.nodes_only,
+            own.as_deref(),
+            called,
+        ));
     }
     Ok(exit)
 }
 
 /// The next commands. `kubeconfig` is the file that has the cluster, if it is not the user's usual one.
 fn hint(name: &str, nodes_only: bool, kubeconfig: Option<&Path>, called: InvokedAs) -> String {
-    let (program, usual) = if called.is_kinder() { ("kinder", kinder::DEFAULT_NAME) } else { ("joinder", crate::cluster::DEFAULT_NAME) };
-    let option = if name == usual { String::new() } else { format!(" --name {name}") };
-    let file = kubeconfig.map(|file| format!(" --kubeconfig {}", quoted(&file.display().to_string()))).unwrap_or_default();
+    let (program, usual) = if called.is_kinder() {
+        ("kinder", kinder::DEFAULT_NAME)
+    } else {
+        ("joinder", crate::cluster::DEFAULT_NAME)
+    };
+    let option = if name == usual {
+        String::new()
+    } else {
+        format!(" --name {name}")
+    };
+    let file = kubeconfig
+        .map(|file| format!(" --kubeconfig {}", quoted(&file.display().to_string())))
+        .unwrap_or_default();
     let first = if nodes_only {
         format!("{program} do kubeadm-init{option}\n{program} do kubeadm-join{option}")
     } else {
@@ -240,16 +329,30 @@ mod tests {
     use crate::cli::manual;
 
     fn created(called: InvokedAs) -> CreateArgs {
-        let matches = manual::command(called).try_get_matches_from(["x", "create", "cluster"]).expect("fine");
+        let matches = manual::command(called)
+            .try_get_matches_from(["x", "create", "cluster"])
+            .expect("fine");
         let cli = Cli::from_arg_matches(&matches).expect("fine");
-        let Command::Create(commands::Create::Cluster(args)) = cli.command else { panic!("{cli:?}") };
+        let Command::Create(commands::Create::Cluster(args)) = cli.command else {
+            panic!("{cli:?}")
+        };
         args.adapted(called)
     }
 
     #[test]
     fn kinder_makes_containers_that_are_called_kind_and_nothing_in_them() {
         let (kinder, joinder) = (created(InvokedAs::Kinder), created(InvokedAs::Joinder));
-        assert_eq!((kinder.nodes_only, kinder.compat, kinder.nodes.name.as_deref()), (true, true, Some("kind")));
-        assert_eq!((joinder.nodes_only, joinder.compat, joinder.nodes.name), (false, false, None));
+        assert_eq!(
+            (
+                kinder.nodes_only,
+                kinder.compat,
+                kinder.nodes.name.as_deref()
+            ),
+            (true, true, Some("kind"))
+        );
+        assert_eq!(
+            (joinder.nodes_only, joinder.compat, joinder.nodes.name),
+            (false, false, None)
+        );
     }
 }

@@ -30,9 +30,19 @@ pub(super) async fn cluster(name: &str, kubeconfig: Option<&Path>, called: Invok
 }
 
 /// Deletes one after the other; the first failure decides the exit code.
-pub(super) async fn clusters(mut names: Vec<String>, all: bool, kubeconfig: Option<&Path>, called: InvokedAs) -> Ended {
+pub(super) async fn clusters(
+    mut names: Vec<String>,
+    all: bool,
+    kubeconfig: Option<&Path>,
+    called: InvokedAs,
+) -> Ended {
     if all {
-        names.extend(cluster::clusters(engine().await?.as_ref()).await?.into_iter().map(|cluster| cluster.name));
+        names.extend(
+            cluster::clusters(engine().await?.as_ref())
+                .await?
+                .into_iter()
+                .map(|cluster| cluster.name),
+        );
     }
     let mut worst = Exit::Passed;
     for name in names {

@@ -24,5 +24,9 @@ pub(super) fn after_removal(left: &[String]) -> Exit {
 
 /// Writes one or more lines.
 pub(super) fn say(text: &str) {
-    let _ = writeln!(std::io::stderr().lock(), "{}", printable(&InvokedAs::look().words(text)));
+    let _ = writeln!(
+        std::io::stderr().lock(),
+        "{}",
+        printable(&InvokedAs::look().words(text))
+    );
 }

@@ -8,8 +8,9 @@ use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
 use super::kinder::{action, e2e, test, variant};
 use super::run::OutputStyle;
 use super::{
-    Ended, Exit, Failure, advise, build, cp, create, delete, diag, doctor, exec, export, fork, gc, get, kinder, kubeconfig, lint, manual,
-    migrate, parse, qualify, report, run, runs, schema, version, watch,
+    Ended, Exit, Failure, advise, build, cp, create, delete, diag, doctor, exec, export, fork, gc,
+    get, kinder, kubeconfig, lint, manual, migrate, parse, qualify, report, run, runs, schema,
+    version, watch,
 };
 use crate::agent;
 use crate::report::printable;
@@ -17,30 +18,46 @@ use crate::sys::secret;
 use crate::sys::wait::multiply_limits;
 
 /// logrus' names.
-const LEVELS: [&str; 8] = ["panic", "fatal", "error", "warn", "warning", "info", "debug", "trace"];
+const LEVELS: [&str; 8] = [
+    "panic", "fatal", "error", "warn", "warning", "info", "debug", "trace",
+];
 
 /// Parses the command line and runs the command.
 pub fn main() -> Exit {
     end_on_panic();
     let called = kinder::InvokedAs::look();
     let words: Vec<_> = std::env::args_os().collect();
-    secret::remember_from(&words.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>());
+    secret::remember_from(
+        &words
+            .iter()
+            .map(|word| word.to_string_lossy())
+            .collect::<Vec<_>>(),
+    );
     let cli = match parse(&words) {
         Ok(cli) => cli,
         Err(e) => {
             let shown = print_parse_error(&e);
             let asked = matches!(e.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
-            return called.exit(if asked && shown.is_ok() { Exit::Passed } else { Exit::BadCommandLine });
+            return called.exit(if asked && shown.is_ok() {
+                Exit::Passed
+            } else {
+                Exit::BadCommandLine
+            });
         }
     };
     check_level(cli.loglevel.as_deref());
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    called.exit(diag::exit(unexpected("cannot start", runtime).and_then(|runtime| {
-        let ended = runtime.block_on(dispatch(cli, called));
-        // A blocked read of standard input must not keep the process alive.
-        runtime.shutdown_background();
-        ended
-    })))
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(2)
+        .enable_all()
+        .build();
+    called.exit(diag::exit(unexpected("cannot start", runtime).and_then(
+        |runtime| {
+            let ended = runtime.block_on(dispatch(cli, called));
+            // A blocked read of standard input must not keep the process alive.
+            runtime.shutdown_background();
+            ended
+        },
+    )))
 }
 
 /// Prints the help, or an error of the command line. That quotes the user's words, and loses its colours if they are not safe to show.
@@ -55,8 +72,13 @@ fn print_parse_error(error: &clap::Error) -> io::Result<()> {
 
 /// kinder's warning for an invalid level. The level has no other effect.
 fn check_level(level: Option<&str>) {
-    if let Some(level) = level.filter(|level| !LEVELS.contains(&level.to_ascii_lowercase().as_str())) {
-        diag::say(&format!("warning: invalid log level {level:?}; valid: {}", LEVELS.join(", ")));
+    if let Some(level) =
+        level.filter(|level| !LEVELS.contains(&level.to_ascii_lowercase().as_str()))
+    {
+        diag::say(&format!(
+            "warning: invalid log level {level:?}; valid: {}",
+            LEVELS.join(", ")
+        ));
     }
 }
 
@@ -66,8 +88,14 @@ fn end_on_panic() {
     let usual = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {
         usual(panic);
-        diag::say("error: this is a bug in joinder; please report the lines above. `joinder gc` removes what this run left behind");
-        #[expect(clippy::disallowed_methods, clippy::exit, reason = "main does not get its turn any more")]
+        diag::say(
+            "error: this is a bug in joinder; please report the lines above. `joinder gc` removes what this run left behind",
+        );
+        #[expect(
+            clippy::disallowed_methods,
+            clippy::exit,
+            reason = "main does not get its turn any more"
+        )]
         std::process::exit(i32::from(Exit::Unexpected.code()));
     }));
 }
@@ -90,13 +118,28 @@ async fn dispatch(cli: Cli, called: kinder::InvokedAs) -> Ended {
         Command::Create(Create::Cluster(args)) => create::cluster(args, called).await,
         Command::Save(args) => fork::save(args).await,
         Command::Fork(args) => fork::fork(args, called).await,
-        Command::Delete(Delete::Cluster { cluster, kubeconfig }) => delete::cluster(&cluster.name, kubeconfig.as_deref(), called).await,
-        Command::Delete(Delete::Clusters { names, all, kubeconfig }) => delete::clusters(names, all, kubeconfig.as_deref(), called).await,
+        Command::Delete(Delete::Cluster {
+            cluster,
+            kubeconfig,
+        }) => delete::cluster(&cluster.name, kubeconfig.as_deref(), called).await,
+        Command::Delete(Delete::Clusters {
+            names,
+            all,
+            kubeconfig,
+        }) => delete::clusters(names, all, kubeconfig.as_deref(), called).await,
         Command::Get(Get::Clusters(args)) => get::clusters(args.format(called.is_kinder())).await,
-        Command::Get(Get::Nodes { cluster, output }) => get::nodes(&cluster.name, output.format(called.is_kinder()), called).await,
-        Command::Get(Get::Kubeconfig { cluster, internal }) => get::kubeconfig(&cluster.name, internal).await,
-        Command::Get(Get::Runs { dir, output }) => runs::runs(&dir, output.format(called.is_kinder())),
-        Command::Get(Get::Workflows { name, output }) => get::workflows(name.as_deref(), output.format(called.is_kinder())),
+        Command::Get(Get::Nodes { cluster, output }) => {
+            get::nodes(&cluster.name, output.format(called.is_kinder()), called).await
+        }
+        Command::Get(Get::Kubeconfig { cluster, internal }) => {
+            get::kubeconfig(&cluster.name, internal).await
+        }
+        Command::Get(Get::Runs { dir, output }) => {
+            runs::runs(&dir, output.format(called.is_kinder()))
+        }
+        Command::Get(Get::Workflows { name, output }) => {
+            get::workflows(name.as_deref(), output.format(called.is_kinder()))
+        }
         Command::Get(Get::BuildArtifacts(args)) => variant::artifacts(args).await,
         Command::Do(what) => action::act(what).await,
         Command::Exec(args) => exec::exec(&args, called).await,
@@ -104,18 +147,29 @@ async fn dispatch(cli: Cli, called: kinder::InvokedAs) -> Ended {
         Command::Get(Get::KubeconfigPath { cluster }) => kinder::kubeconfig_path(&cluster.name),
         Command::Version { .. } if called.is_kinder() => kinder::version(),
         Command::Export(Export::Logs { cluster, dir }) => export::logs(&cluster.name, dir).await,
-        Command::Export(Export::Kubeconfig { cluster, kubeconfig, internal }) => {
-            kubeconfig::export(&cluster.name, kubeconfig.as_deref(), internal, called).await
-        }
+        Command::Export(Export::Kubeconfig {
+            cluster,
+            kubeconfig,
+            internal,
+        }) => kubeconfig::export(&cluster.name, kubeconfig.as_deref(), internal, called).await,
         Command::Watch(args) => watch::watch(&args).await,
         Command::Advise { cluster, output } => advise::advise(&cluster.name, output).await,
-        Command::Report { dir, issue, rounds, compare } => report::report(dir.as_deref(), issue, &rounds, compare.as_deref()),
+        Command::Report {
+            dir,
+            issue,
+            rounds,
+            compare,
+        } => report::report(dir.as_deref(), issue, &rounds, compare.as_deref()),
         Command::Gc => gc::collect().await,
         Command::Doctor { nodes, output } => doctor::doctor(nodes, output).await,
         Command::Version { output } => version::version(output).await,
         Command::Completion { shell } => manual::completion(shell),
         Command::Man { dir } => manual::man(&dir),
-        Command::Agent { idle, balance, patience } => {
+        Command::Agent {
+            idle,
+            balance,
+            patience,
+        } => {
             multiply_limits(patience);
             let ended = match balance {
                 Some(port) => agent::balance(port).await,
@@ -141,7 +195,10 @@ mod tests {
     fn a_panic_in_a_thread_is_an_unexpected_error() {
         let this = std::env::current_exe().expect("this test");
         let name = "cli::dispatch::tests::panics";
-        let ended = Command::new(this).args(["--exact", name, "--ignored"]).output().expect("it starts");
+        let ended = Command::new(this)
+            .args(["--exact", name, "--ignored"])
+            .output()
+            .expect("it starts");
         assert_eq!(ended.status.code(), Some(1));
         assert!(String::from_utf8_lossy(&ended.stderr).contains("please report the lines above"));
     }

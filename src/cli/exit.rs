@@ -83,11 +83,17 @@ fn classify(error: &anyhow::Error) -> Exit {
 
 /// Whether the operating system, the engine, an image, a cluster or a stored run has caused the error.
 fn is_from_environment(error: &(dyn Error + 'static)) -> bool {
-    let is_from_system = error.is::<io::Error>() || error.is::<nix::Error>() || error.is::<WaitError>() || error.is::<RebuildError>();
+    let is_from_system = error.is::<io::Error>()
+        || error.is::<nix::Error>()
+        || error.is::<WaitError>()
+        || error.is::<RebuildError>();
     let is_from_engine = error.is::<RuntimeError>() || error.is::<ImageError>();
-    let is_from_node = error.is::<NodeError>() || error.is::<AgentError>() || error.is::<SelectError>();
-    let is_from_cluster =
-        error.is::<InventoryError>() || error.is::<CreateError>() || error.is::<ForkError>() || error.is::<KubeconfigError>();
+    let is_from_node =
+        error.is::<NodeError>() || error.is::<AgentError>() || error.is::<SelectError>();
+    let is_from_cluster = error.is::<InventoryError>()
+        || error.is::<CreateError>()
+        || error.is::<ForkError>()
+        || error.is::<KubeconfigError>();
 
     is_from_system || is_from_engine || is_from_node || is_from_cluster
 }
@@ -119,7 +125,11 @@ impl Exit {
     /// As kinder's users expect: any failure is 1.
     #[must_use]
     pub fn as_kinder(self) -> Self {
-        if self.code() == 0 { Self::Passed } else { Self::Unexpected }
+        if self.code() == 0 {
+            Self::Passed
+        } else {
+            Self::Unexpected
+        }
     }
 
     /// The number.
@@ -166,16 +176,27 @@ mod tests {
 
     #[test]
     fn the_page_lists_just_the_codes_that_there_are_in_their_order() {
-        let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/exit-codes.md")).expect("there");
-        let listed: Vec<u8> = page.lines().filter_map(|line| line.strip_prefix("| ")?.split(' ').next()?.parse().ok()).collect();
+        let page = std::fs::read_to_string(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/docs/reference/exit-codes.md"
+        ))
+        .expect("there");
+        let listed: Vec<u8> = page
+            .lines()
+            .filter_map(|line| line.strip_prefix("| ")?.split(' ').next()?.parse().ok())
+            .collect();
         assert_eq!(listed, ALL.map(Exit::code));
         assert_eq!(Exit::Remote(7).code(), 7);
     }
 
     #[test]
     fn the_first_that_applies_from_the_top_decides() {
-        let result =
-            |failed: bool, inconclusive, left| CaseResult { failed: failed.then(|| "join".to_owned()), inconclusive, left, stopped: false };
+        let result = |failed: bool, inconclusive, left| CaseResult {
+            failed: failed.then(|| "join".to_owned()),
+            inconclusive,
+            left,
+            stopped: false,
+        };
         for (result, caught, code) in [
             (result(false, false, false), None, 0),
             (result(false, false, true), None, 101),
@@ -184,7 +205,11 @@ mod tests {
             (result(true, false, true), Some(Caught::Interrupt), 130),
             (result(false, false, false), Some(Caught::Terminate), 143),
         ] {
-            assert_eq!(Exit::of(&result, caught).code(), code, "{result:?} {caught:?}");
+            assert_eq!(
+                Exit::of(&result, caught).code(),
+                code,
+                "{result:?} {caught:?}"
+            );
         }
     }
 
@@ -198,10 +223,28 @@ mod tests {
             (anyhow::Error::new(not_json).context("cannot convert it"), 1),
             (OutputError(denied()).into(), 1),
             (UsageError("two nodes".into()).into(), 2),
-            (anyhow::Error::new(denied()).context(UsageError("no terminal".into())), 2),
-            (anyhow::Error::new(denied()).context("cannot create the folder"), 4),
-            (InventoryError::NoSuch { name: "a".into(), others: Vec::new() }.into(), 4),
-            (anyhow::anyhow!("no map").context(EnvironmentError("no kubeconfig".into())).context("cannot export"), 4),
+            (
+                anyhow::Error::new(denied()).context(UsageError("no terminal".into())),
+                2,
+            ),
+            (
+                anyhow::Error::new(denied()).context("cannot create the folder"),
+                4,
+            ),
+            (
+                InventoryError::NoSuch {
+                    name: "a".into(),
+                    others: Vec::new(),
+                }
+                .into(),
+                4,
+            ),
+            (
+                anyhow::anyhow!("no map")
+                    .context(EnvironmentError("no kubeconfig".into()))
+                    .context("cannot export"),
+                4,
+            ),
         ];
         for (error, code) in cases {
             let Failure(exit, text) = error.into();

@@ -44,21 +44,39 @@ pub(super) struct ForkArgs {
     kubeconfig: Option<PathBuf>,
 }
 
-pub(super) async fn save(SaveArgs { cluster: NameArgs { name }, dir }: SaveArgs) -> Ended {
+pub(super) async fn save(
+    SaveArgs {
+        cluster: NameArgs { name },
+        dir,
+    }: SaveArgs,
+) -> Ended {
     let shown = dir.display().to_string();
     if dir.symlink_metadata().is_ok() {
-        return Err(Exit::BadCommandLine.because(anyhow!("{shown} already exists; remove it, or name another folder")));
+        return Err(Exit::BadCommandLine.because(anyhow!(
+            "{shown} already exists; remove it, or name another folder"
+        )));
     }
     let signals = Signals::listen();
     let runtime = signals.runtime().await?;
     let cluster = cluster::attach(&runtime, &name, ATTACH).await?;
     let saved = Saved::describe(&cluster, runtime.as_ref()).await?;
     let unfinished = private_folder(&dir).with_context(|| format!("cannot create {shown}"))?;
-    diag::say(&format!("restarting the nodes of cluster {name} to copy their files"));
-    signals.end(saved.write(&cluster, runtime.as_ref(), unfinished.path(), &signals.stop).await)?;
+    diag::say(&format!(
+        "restarting the nodes of cluster {name} to copy their files"
+    ));
+    signals.end(
+        saved
+            .write(&cluster, runtime.as_ref(), unfinished.path(), &signals.stop)
+            .await,
+    )?;
     std::fs::rename(&unfinished, &dir).with_context(|| format!("cannot create {shown}"))?;
-    diag::say(&format!("cluster {name} is saved and runs again. To return to this state:\n"));
-    diag::say(&format!("joinder delete cluster --name {name}\njoinder fork {}", quoted(&shown)));
+    diag::say(&format!(
+        "cluster {name} is saved and runs again. To return to this state:\n"
+    ));
+    diag::say(&format!(
+        "joinder delete cluster --name {name}\njoinder fork {}",
+        quoted(&shown)
+    ));
     Ok(Exit::Passed)
 }
 
@@ -66,22 +84,34 @@ pub(super) async fn save(SaveArgs { cluster: NameArgs { name }, dir }: SaveArgs)
 fn private_folder(dir: &Path) -> std::io::Result<tempfile::TempDir> {
     let parent = dir.parent().unwrap_or(dir);
     std::fs::create_dir_all(parent)?;
-    tempfile::Builder::new().prefix("unfinished-save-").permissions(Permissions::from_mode(0o700)).tempdir_in(parent)
+    tempfile::Builder::new()
+        .prefix("unfinished-save-")
+        .permissions(Permissions::from_mode(0o700))
+        .tempdir_in(parent)
 }
 
 pub(super) async fn fork(args: ForkArgs, called: InvokedAs) -> Ended {
-    let saved =
-        Saved::read(&args.dir).map_err(|e| Exit::BadFile.because(anyhow!("{e}\nhint: `joinder save DIR` writes a folder to fork")))?;
+    let saved = Saved::read(&args.dir).map_err(|e| {
+        Exit::BadFile.because(anyhow!(
+            "{e}\nhint: `joinder save DIR` writes a folder to fork"
+        ))
+    })?;
     let (began, signals) = (Stamp::now(), Signals::listen());
     let runtime = signals.runtime().await?;
     let (topology, images) = saved.plan(runtime.as_ref()).await?;
     doctor::preflight(runtime.as_ref(), &topology).await?;
-    diag::say(&format!("starting a fork of cluster {}, Kubernetes {}, saved at {:.0}", saved.name, saved.kubernetes, saved.time));
+    diag::say(&format!(
+        "starting a fork of cluster {}, Kubernetes {}, saved at {:.0}",
+        saved.name, saved.kubernetes, saved.time
+    ));
     let run = format!("fork-{}", random::word(8)?);
     let creation = Creation {
         topology: &topology,
         images: &images,
-        overrides: &Overrides { saved: Some(args.dir), ..Overrides::default() },
+        overrides: &Overrides {
+            saved: Some(args.dir),
+            ..Overrides::default()
+        },
         run: &run,
         lifetime: Lifetime::Kept,
         kubeconfig: None,
@@ -91,13 +121,24 @@ pub(super) async fn fork(args: ForkArgs, called: InvokedAs) -> Ended {
     };
     let started = start(&saved, &creation).await;
     if started.is_err() {
-        let gone = cluster::remove(runtime.as_ref(), &[format!("{}={run}", label::RUN)], REMOVAL, &signals.stop.hard).await;
+        let gone = cluster::remove(
+            runtime.as_ref(),
+            &[format!("{}={run}", label::RUN)],
+            REMOVAL,
+            &signals.stop.hard,
+        )
+        .await;
         diag::after_removal(&gone.left);
     }
     let [api, all] = [signals.end(started)?, Stamp::now()].map(|time| human(time.since(began)));
-    diag::say(&format!("the fork is ready after {all}; its API answered after {api}"));
+    diag::say(&format!(
+        "the fork is ready after {all}; its API answered after {api}"
+    ));
     let exported = kubeconfig::export(&saved.name, args.kubeconfig.as_deref(), false, called).await;
-    let hint = format!("the fork runs; `joinder export kubeconfig --name {}` tries this again", saved.name);
+    let hint = format!(
+        "the fork runs; `joinder export kubeconfig --name {}` tries this again",
+        saved.name
+    );
     exported.map_err(|Failure(exit, why)| Failure(exit, format!("{why}\nhint: {hint}")))
 }
 

@@ -8,7 +8,8 @@ use crate::sys::shell::quoted;
 pub(super) async fn collect() -> Ended {
     let signals = Signals::listen();
     let runtime = signals.runtime().await?;
-    let report = signals.end(cluster::collect_garbage(runtime.as_ref(), REMOVAL, &signals.stop.hard).await)?;
+    let report = signals
+        .end(cluster::collect_garbage(runtime.as_ref(), REMOVAL, &signals.stop.hard).await)?;
 
     diag::say(&describe(&report));
     Ok(diag::after_removal(&report.left))
@@ -28,16 +29,34 @@ fn describe(report: &GarbageReport) -> String {
     paragraphs.join("\n")
 }
 
-fn describe_uncertain(UncertainRun { run, cluster, labels, reason }: &UncertainRun) -> String {
+fn describe_uncertain(
+    UncertainRun {
+        run,
+        cluster,
+        labels,
+        reason,
+    }: &UncertainRun,
+) -> String {
     let (objects, commands) = if let Some(name) = cluster {
-        (format!("cluster {name}"), format!("joinder delete cluster --name {}", quoted(name)))
+        (
+            format!("cluster {name}"),
+            format!("joinder delete cluster --name {}", quoted(name)),
+        )
     } else {
-        let filters = labels.each_ref().map(|label| format!("--filter {}", quoted(&format!("label={label}")))).join(" ");
+        let filters = labels
+            .each_ref()
+            .map(|label| format!("--filter {}", quoted(&format!("label={label}"))))
+            .join(" ");
         let containers = format!("docker ps -aq {filters} | xargs -r docker rm -f -v");
         let volumes = format!("docker volume ls -q {filters} | xargs -r docker volume rm");
-        ("the objects".to_owned(), format!("{containers}\n    {volumes}"))
+        (
+            "the objects".to_owned(),
+            format!("{containers}\n    {volumes}"),
+        )
     };
-    format!("left alone: {objects} of run {run}, which may still be going: {reason}\n  if you know that it has ended:\n    {commands}")
+    format!(
+        "left alone: {objects} of run {run}, which may still be going: {reason}\n  if you know that it has ended:\n    {commands}"
+    )
 }
 
 #[cfg(test)]
@@ -54,9 +73,17 @@ mod tests {
             reason: Uncertainty::OtherKernel,
         };
 
-        let text = describe(&GarbageReport { uncertain: vec![uncertain(Some("a;b")), uncertain(None)], ..GarbageReport::default() });
+        let text = describe(&GarbageReport {
+            uncertain: vec![uncertain(Some("a;b")), uncertain(None)],
+            ..GarbageReport::default()
+        });
 
-        for part in ["nothing was removed\n", "on another machine", "cluster --name 'a;b'\n", "--filter 'label=owner=a b' | xargs"] {
+        for part in [
+            "nothing was removed\n",
+            "on another machine",
+            "cluster --name 'a;b'\n",
+            "--filter 'label=owner=a b' | xargs",
+        ] {
             assert!(text.contains(part), "{part:?} in {text}");
         }
     }

@@ -19,31 +19,68 @@ pub(super) async fn clusters(output: Output) -> Ended {
         diag::say("no clusters");
     }
     let running = |c: &Found| c.nodes.iter().filter(|n| n.state == "running").count();
-    let rows = all.iter().map(|c| [c.name.clone(), c.nodes.len().to_string(), format!("{} running", running(c)), c.run.clone()]);
-    show::rows(output, ["NAME", "NODES", "STATE", "RUN"], rows.collect(), &all.iter().map(cluster_json).collect())
+    let rows = all.iter().map(|c| {
+        [
+            c.name.clone(),
+            c.nodes.len().to_string(),
+            format!("{} running", running(c)),
+            c.run.clone(),
+        ]
+    });
+    show::rows(
+        output,
+        ["NAME", "NODES", "STATE", "RUN"],
+        rows.collect(),
+        &all.iter().map(cluster_json).collect(),
+    )
 }
 
 pub(super) async fn nodes(name: &str, output: Output, called: InvokedAs) -> Ended {
-    let Found { nodes, load_balancer, external_etcd, .. } = &cluster::find(engine().await?.as_ref(), name).await?;
+    let Found {
+        nodes,
+        load_balancer,
+        external_etcd,
+        ..
+    } = &cluster::find(engine().await?.as_ref(), name).await?;
     let all: Vec<&Container> = match called {
-        InvokedAs::Joinder => nodes.iter().chain(load_balancer).chain(external_etcd).collect(),
-        InvokedAs::Kinder => external_etcd.iter().chain(load_balancer).chain(nodes).collect(),
+        InvokedAs::Joinder => nodes
+            .iter()
+            .chain(load_balancer)
+            .chain(external_etcd)
+            .collect(),
+        InvokedAs::Kinder => external_etcd
+            .iter()
+            .chain(load_balancer)
+            .chain(nodes)
+            .collect(),
     };
     let address = |n: &Container| n.address.map(|a| a.to_string()).unwrap_or_default();
-    let rows = all.iter().map(|n| [n.name.clone(), role(n), n.state.clone(), address(n)]);
-    show::rows(output, ["NAME", "ROLE", "STATE", "ADDRESS"], rows.collect(), &all.iter().map(|n| node_json(n)).collect())
+    let rows = all
+        .iter()
+        .map(|n| [n.name.clone(), role(n), n.state.clone(), address(n)]);
+    show::rows(
+        output,
+        ["NAME", "ROLE", "STATE", "ADDRESS"],
+        rows.collect(),
+        &all.iter().map(|n| node_json(n)).collect(),
+    )
 }
 
 pub(super) async fn kubeconfig(name: &str, internal: bool) -> Ended {
-    show::verbatim(&cluster::attach(&engine().await?, name, ATTACH).await?.kubeconfig(internal).await?)
+    show::verbatim(
+        &cluster::attach(&engine().await?, name, ATTACH)
+            .await?
+            .kubeconfig(internal)
+            .await?,
+    )
 }
 
 /// The examples that are part of joinder, or the text of one.
 pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
     if let Some(name) = name {
-        return show::verbatim(
-            &example(name).map_err(|hint| Exit::BadCommandLine.because(anyhow!("no example {}; {hint}", name.display())))?,
-        );
+        return show::verbatim(&example(name).map_err(|hint| {
+            Exit::BadCommandLine.because(anyhow!("no example {}; {hint}", name.display()))
+        })?);
     }
 
     let published = Published::load()?;
@@ -51,9 +88,16 @@ pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
     let mut rows = Vec::new();
     let mut entries = Vec::new();
     for (name, text) in examples() {
-        let summary = text.lines().find_map(|line| line.strip_prefix("summary: ")).unwrap_or_default().to_owned();
+        let summary = text
+            .lines()
+            .find_map(|line| line.strip_prefix("summary: "))
+            .unwrap_or_default()
+            .to_owned();
         let loaded = files::load(&[name.clone().into()], &request)?;
-        let needs = images::needs(loaded.iter().flat_map(|(_, loaded)| &loaded.plans), &published);
+        let needs = images::needs(
+            loaded.iter().flat_map(|(_, loaded)| &loaded.plans),
+            &published,
+        );
 
         entries.push(json!({"name": name, "summary": summary, "needs": needs}));
         rows.push([name, summary, needs.join(", ")]);
@@ -62,7 +106,9 @@ pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
     let notes = notes_on_needs(&rows);
     let shown = show::rows(output, ["NAME", "SUMMARY", "NEEDS"], rows, &entries.into());
     if output == Output::Name && !notes.is_empty() {
-        diag::say(&format!("\nSome need more than the published node images. joinder downloads releases and etcd by itself.\n{notes}"));
+        diag::say(&format!(
+            "\nSome need more than the published node images. joinder downloads releases and etcd by itself.\n{notes}"
+        ));
     }
     shown
 }
@@ -74,7 +120,10 @@ fn notes_on_needs(rows: &[[String; 3]]) -> String {
         names_by_needs.entry(needs).or_default().push(name);
     }
 
-    let lines: Vec<String> = names_by_needs.iter().map(|(needs, names)| format!("  {}: {needs}", names.join(", "))).collect();
+    let lines: Vec<String> = names_by_needs
+        .iter()
+        .map(|(needs, names)| format!("  {}: {needs}", names.join(", ")))
+        .collect();
     lines.join("\n")
 }
 

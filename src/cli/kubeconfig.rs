@@ -25,20 +25,33 @@ const MAX_BYTES: u64 = 256 << 20;
 const LOCK: Duration = Duration::from_secs(3);
 
 /// `joinder export kubeconfig`.
-pub(super) async fn export(name: &str, file: Option<&Path>, internal: bool, called: InvokedAs) -> Ended {
+pub(super) async fn export(
+    name: &str,
+    file: Option<&Path>,
+    internal: bool,
+    called: InvokedAs,
+) -> Ended {
     let entry = called.context(name);
-    let own = cluster::attach(&engine().await?, name, ATTACH).await?.kubeconfig(internal).await?;
+    let own = cluster::attach(&engine().await?, name, ATTACH)
+        .await?
+        .kubeconfig(internal)
+        .await?;
     let own = parse(&own).context(EnvironmentError("cannot parse kubeadm's kubeconfig".into()))?;
     let path = to_merge_into(&paths(file)?);
     change(&path, |there| merge(there, &own, &entry).map(Some)).await?;
-    diag::say(&format!("context {entry} was added to {} and is now the current one", path.display()));
+    diag::say(&format!(
+        "context {entry} was added to {} and is now the current one",
+        path.display()
+    ));
     Ok(Exit::Passed)
 }
 
 /// Removes the entries of a deleted cluster from all of the user's files.
 pub(super) async fn forget(entry: &str, file: Option<&Path>) -> anyhow::Result<()> {
     // Without HOME there is no file to change.
-    let Ok(paths) = paths(file) else { return Ok(()) };
+    let Ok(paths) = paths(file) else {
+        return Ok(());
+    };
     for path in paths.iter().filter(|path| path.is_file()) {
         // Checked without the lock first: usually nothing has to change, and the user may not be allowed to lock.
         let text = input::read_to_string(path, MAX_BYTES).unwrap_or_default();
@@ -51,8 +64,17 @@ pub(super) async fn forget(entry: &str, file: Option<&Path>) -> anyhow::Result<(
 
 /// The files that kubectl reads.
 fn paths(explicit: Option<&Path>) -> anyhow::Result<Vec<PathBuf>> {
-    of(explicit, env::var("KUBECONFIG").as_deref(), env::var("HOME").as_deref())
-        .ok_or_else(|| EnvironmentError("neither KUBECONFIG nor HOME is set; name the file with --kubeconfig".into()).into())
+    of(
+        explicit,
+        env::var("KUBECONFIG").as_deref(),
+        env::var("HOME").as_deref(),
+    )
+    .ok_or_else(|| {
+        EnvironmentError(
+            "neither KUBECONFIG nor HOME is set; name the file with --kubeconfig".into(),
+        )
+        .into()
+    })
 }
 
 fn of(explicit: Option<&Path>, list: Option<&str>, home: Option<&str>) -> Option<Vec<PathBuf>> {
@@ -61,12 +83,21 @@ fn of(explicit: Option<&Path>, list: Option<&str>, home: Option<&str>) -> Option
         return Some(vec![path.to_owned()]);
     }
     let mut all: Vec<PathBuf> = Vec::new();
-    for path in list.unwrap_or_default().split(':').filter(|path| !path.is_empty()).map(PathBuf::from) {
+    for path in list
+        .unwrap_or_default()
+        .split(':')
+        .filter(|path| !path.is_empty())
+        .map(PathBuf::from)
+    {
         if !all.contains(&path) {
             all.push(path);
         }
     }
-    if all.is_empty() { Some(vec![Path::new(home?).join(".kube/config")]) } else { Some(all) }
+    if all.is_empty() {
+        Some(vec![Path::new(home?).join(".kube/config")])
+    } else {
+        Some(all)
+    }
 }
 
 /// The first existing one, else the last.
@@ -81,22 +112,35 @@ struct Lock(PathBuf);
 impl Lock {
     async fn of(file: &Path) -> anyhow::Result<Self> {
         if let Some(dir) = file.parent() {
-            fs::create_dir_all(dir).with_context(|| format!("cannot create folder {}", dir.display()))?;
+            fs::create_dir_all(dir)
+                .with_context(|| format!("cannot create folder {}", dir.display()))?;
         }
         let mut name = file.as_os_str().to_owned();
         name.push(".lock");
         let path = PathBuf::from(name);
-        let patience = Patience { limit: LOCK, every: Duration::from_millis(100), stop: CancellationToken::new() };
+        let patience = Patience {
+            limit: LOCK,
+            every: Duration::from_millis(100),
+            stop: CancellationToken::new(),
+        };
         let look = || async {
             match OpenOptions::new().write(true).create_new(true).open(&path) {
                 Ok(_) => Attempt::Done(()),
-                Err(e) if e.kind() == io::ErrorKind::AlreadyExists => Attempt::NotYet("another program holds it".into()),
+                Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
+                    Attempt::NotYet("another program holds it".into())
+                }
                 Err(e) => Attempt::Never(e.to_string()),
             }
         };
-        wait(format!("lock {}", path.display()), &patience, look).await.with_context(|| {
-            format!("cannot lock {}; if no other program is changing the file, remove {}", file.display(), path.display())
-        })?;
+        wait(format!("lock {}", path.display()), &patience, look)
+            .await
+            .with_context(|| {
+                format!(
+                    "cannot lock {}; if no other program is changing the file, remove {}",
+                    file.display(),
+                    path.display()
+                )
+            })?;
         Ok(Self(path))
     }
 }
@@ -108,7 +152,10 @@ impl Drop for Lock {
 }
 
 /// Reads, changes and writes a file under its lock; `None` leaves it unchanged.
-async fn change(path: &Path, edit: impl FnOnce(Value) -> anyhow::Result<Option<Value>>) -> anyhow::Result<()> {
+async fn change(
+    path: &Path,
+    edit: impl FnOnce(Value) -> anyhow::Result<Option<Value>>,
+) -> anyhow::Result<()> {
     // Checked before the lock is created: otherwise /dev could get a lock file, or reading a FIFO would hold the lock forever.
     replaceable(path).with_context(|| format!("cannot write {}", path.display()))?;
     let _lock = Lock::of(path).await?;
@@ -116,12 +163,18 @@ async fn change(path: &Path, edit: impl FnOnce(Value) -> anyhow::Result<Option<V
         Err(e) if e.kind() == io::ErrorKind::NotFound => String::new(),
         text => text.with_context(|| format!("cannot read {}", path.display()))?,
     };
-    let there = parse(&text).with_context(|| EnvironmentError(format!("{} is not a kubeconfig", path.display())))?;
-    let Some(changed) = edit(there).with_context(|| EnvironmentError(format!("cannot change {}", path.display())))? else { return Ok(()) };
+    let there = parse(&text)
+        .with_context(|| EnvironmentError(format!("{} is not a kubeconfig", path.display())))?;
+    let Some(changed) = edit(there)
+        .with_context(|| EnvironmentError(format!("cannot change {}", path.display())))?
+    else {
+        return Ok(());
+    };
     let text = serde_saphyr::to_string(&changed).context("cannot write YAML")?;
     // Renaming over a link would replace the link.
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
-    write_atomic(&target, text.as_bytes(), 0o600).with_context(|| format!("cannot write {}", target.display()))
+    write_atomic(&target, text.as_bytes(), 0o600)
+        .with_context(|| format!("cannot write {}", target.display()))
 }
 
 fn parse(text: &str) -> anyhow::Result<Value> {
@@ -136,7 +189,11 @@ fn parse(text: &str) -> anyhow::Result<Value> {
 }
 
 /// The lists of named entries, and the key inside each entry.
-const LISTS: [(&str, &str); 3] = [("clusters", "cluster"), ("users", "user"), ("contexts", "context")];
+const LISTS: [(&str, &str); 3] = [
+    ("clusters", "cluster"),
+    ("users", "user"),
+    ("contexts", "context"),
+];
 
 /// Adds cluster, user and context of `own` (kubeadm writes one of each) to `there`, and makes that context the current one.
 fn merge(mut there: Value, own: &Value, name: &str) -> anyhow::Result<Value> {
@@ -155,7 +212,9 @@ fn merge(mut there: Value, own: &Value, name: &str) -> anyhow::Result<Value> {
         if entries.is_null() {
             *entries = json!([]);
         }
-        let Some(entries) = entries.as_array_mut() else { bail!("{list} is not a list") };
+        let Some(entries) = entries.as_array_mut() else {
+            bail!("{list} is not a list")
+        };
         match entries.iter_mut().find(|e| e["name"] == name) {
             Some(old) => *old = ours,
             None => entries.push(ours),
@@ -213,9 +272,17 @@ mod tests {
         assert_eq!(of(None, None, None), None);
         let dir = tempfile::tempdir().expect("a folder");
         let [a, b, c] = ["a", "b", "c"].map(|n| dir.path().join(n));
-        assert_eq!(to_merge_into(&[a.clone(), b.clone(), c.clone()]), c, "the last where none exists");
+        assert_eq!(
+            to_merge_into(&[a.clone(), b.clone(), c.clone()]),
+            c,
+            "the last where none exists"
+        );
         fs::write(&b, "").expect("written");
-        assert_eq!(to_merge_into(&[a, b.clone(), c]), b, "else the first that does");
+        assert_eq!(
+            to_merge_into(&[a, b.clone(), c]),
+            b,
+            "else the first that does"
+        );
     }
 
     #[test]
@@ -223,10 +290,20 @@ mod tests {
         let before = parse(OTHERS).expect("read");
         let merged = merge(before.clone(), &own(), "joinder-a").expect("merged");
         assert_eq!(merged["current-context"], "joinder-a");
-        assert_eq!(merged["contexts"], json!([{"name": "joinder-a", "context": {"cluster": "joinder-a", "user": "joinder-a"}}]));
-        assert_eq!(merged["users"][1], json!({"name": "joinder-a", "user": {"client-key-data": "S0VZ"}}));
+        assert_eq!(
+            merged["contexts"],
+            json!([{"name": "joinder-a", "context": {"cluster": "joinder-a", "user": "joinder-a"}}])
+        );
+        assert_eq!(
+            merged["users"][1],
+            json!({"name": "joinder-a", "user": {"client-key-data": "S0VZ"}})
+        );
         assert_eq!(merged["clusters"][0], before["clusters"][0]);
-        assert_eq!(merge(merged.clone(), &own(), "joinder-a").expect("again"), merged, "a second time changes nothing");
+        assert_eq!(
+            merge(merged.clone(), &own(), "joinder-a").expect("again"),
+            merged,
+            "a second time changes nothing"
+        );
         let after = without(merged.clone(), "joinder-a").expect("it had entries");
         assert_eq!(after, {
             let mut same = before.clone();
@@ -234,9 +311,16 @@ mod tests {
             same
         });
         assert_eq!(without(before, "joinder-a"), None);
-        assert_eq!(without(merged.clone(), "joinder-b"), None, "another cluster's entries stay");
+        assert_eq!(
+            without(merged.clone(), "joinder-b"),
+            None,
+            "another cluster's entries stay"
+        );
         let empty = merge(json!({"clusters": null}), &own(), "joinder-a").expect("merged");
-        assert_eq!((&empty["apiVersion"], &empty["kind"]), (&json!("v1"), &json!("Config")));
+        assert_eq!(
+            (&empty["apiVersion"], &empty["kind"]),
+            (&json!("v1"), &json!("Config"))
+        );
     }
 
     #[test]
@@ -246,7 +330,10 @@ mod tests {
         assert_eq!(parse(&text).expect("read again"), before, "{text}");
         // kubectl reads YAML 1.1, where these are not strings unless quoted
         for word in ["yes", "0123", "1e3", "2026-12-01", "~", "on", "1", ""] {
-            assert!(text.contains(&format!("\"{word}\"")) || text.contains(&format!("'{word}'")), "{word:?} in {text}");
+            assert!(
+                text.contains(&format!("\"{word}\"")) || text.contains(&format!("'{word}'")),
+                "{word:?} in {text}"
+            );
         }
     }
 
@@ -260,18 +347,36 @@ mod tests {
         let add = |there| merge(there, &own(), "joinder-a").map(Some);
         change(&link, add).await.expect("changed");
         assert!(fs::symlink_metadata(&link).expect("there").is_symlink());
-        assert!(fs::read_to_string(&real).expect("read").contains("joinder-a"));
-        assert_eq!(fs::metadata(&real).expect("there").permissions().mode() & 0o777, 0o600);
+        assert!(
+            fs::read_to_string(&real)
+                .expect("read")
+                .contains("joinder-a")
+        );
+        assert_eq!(
+            fs::metadata(&real).expect("there").permissions().mode() & 0o777,
+            0o600
+        );
         forget("joinder-a", Some(&link)).await.expect("forgotten");
-        assert!(!fs::read_to_string(&real).expect("read").contains("joinder-a"));
-        forget("joinder-a", Some(&link)).await.expect("nothing to forget");
-        forget("joinder-a", Some(&dir.path().join("none"))).await.expect("no file");
+        assert!(
+            !fs::read_to_string(&real)
+                .expect("read")
+                .contains("joinder-a")
+        );
+        forget("joinder-a", Some(&link))
+            .await
+            .expect("nothing to forget");
+        forget("joinder-a", Some(&dir.path().join("none")))
+            .await
+            .expect("no file");
 
         fs::write(&real, "just words").expect("written");
         let error = format!("{:#}", change(&link, add).await.expect_err("no kubeconfig"));
         assert!(error.contains("is not a kubeconfig"), "{error}");
         assert_eq!(fs::read_to_string(&real).expect("read"), "just words");
-        let mut left: Vec<_> = fs::read_dir(dir.path().join("sub")).expect("listed").map(|e| e.expect("one").file_name()).collect();
+        let mut left: Vec<_> = fs::read_dir(dir.path().join("sub"))
+            .expect("listed")
+            .map(|e| e.expect("one").file_name())
+            .collect();
         left.sort();
         assert_eq!(left, ["config"], "no lock stays");
     }
@@ -283,8 +388,14 @@ mod tests {
         let _bound = std::os::unix::net::UnixListener::bind(&path).expect("bound");
         // If another program held the lock, this would wait.
         fs::write(dir.path().join("config.lock"), "").expect("written");
-        let error = format!("{:#}", change(&path, |v| Ok(Some(v))).await.expect_err("a socket"));
-        assert_eq!(error, format!("cannot write {0}: {0} is no regular file", path.display()));
+        let error = format!(
+            "{:#}",
+            change(&path, |v| Ok(Some(v))).await.expect_err("a socket")
+        );
+        assert_eq!(
+            error,
+            format!("cannot write {0}: {0} is no regular file", path.display())
+        );
     }
 
     #[tokio::test(start_paused = true)]
@@ -292,8 +403,14 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("config");
         fs::write(dir.path().join("config.lock"), "").expect("written");
-        let error = format!("{:#}", change(&path, |v| Ok(Some(v))).await.expect_err("locked"));
-        assert!(error.contains("config.lock") && error.contains("remove"), "{error}");
+        let error = format!(
+            "{:#}",
+            change(&path, |v| Ok(Some(v))).await.expect_err("locked")
+        );
+        assert!(
+            error.contains("config.lock") && error.contains("remove"),
+            "{error}"
+        );
         assert!(!path.exists() && dir.path().join("config.lock").exists());
     }
 }

@@ -6,17 +6,40 @@ use super::{Ended, Output, show};
 use crate::runner::Plan;
 
 pub(super) fn list(plans: &[&Plan], output: Output) -> Ended {
-    let rows = plans.iter().map(|plan| [plan.case.clone(), plan.file.clone(), choice(plan), plan.all_tasks().count().to_string()]);
-    show::rows(output, ["CASE", "FILE", "CHOICE", "TASKS"], rows.collect(), &plans.iter().map(|plan| case(plan)).collect())
+    let rows = plans.iter().map(|plan| {
+        [
+            plan.case.clone(),
+            plan.file.clone(),
+            choice(plan),
+            plan.all_tasks().count().to_string(),
+        ]
+    });
+    show::rows(
+        output,
+        ["CASE", "FILE", "CHOICE", "TASKS"],
+        rows.collect(),
+        &plans.iter().map(|plan| case(plan)).collect(),
+    )
 }
 
 /// The matrix values, as `--case` accepts them.
 pub(super) fn choice(plan: &Plan) -> String {
-    plan.choice.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(",")
+    plan.choice
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 fn case(plan: &Plan) -> Value {
-    let choice: serde_json::Map<String, Value> = plan.choice.iter().map(|(name, value)| (name.clone(), json!(value))).collect();
-    let tasks: Vec<Value> = plan.all_tasks().map(|task| json!({"index": task.index, "name": task.name, "step": task.step.key()})).collect();
+    let choice: serde_json::Map<String, Value> = plan
+        .choice
+        .iter()
+        .map(|(name, value)| (name.clone(), json!(value)))
+        .collect();
+    let tasks: Vec<Value> = plan
+        .all_tasks()
+        .map(|task| json!({"index": task.index, "name": task.name, "step": task.step.key()}))
+        .collect();
     json!({"case": plan.case, "file": plan.file, "summary": plan.summary, "choice": choice, "tasks": tasks})
 }

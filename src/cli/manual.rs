@@ -12,8 +12,18 @@ use super::{Ended, Exit, InvokedAs, diag, show};
 
 /// Commands by purpose. A test checks that none is missing.
 const GROUPS: &[(&str, &[&str])] = &[
-    ("Runs", &["run", "qualify", "lint", "schema", "report", "watch", "advise", "test"]),
-    ("Clusters", &["create", "save", "fork", "get", "exec", "cp", "export", "delete", "do"]),
+    (
+        "Runs",
+        &[
+            "run", "qualify", "lint", "schema", "report", "watch", "advise", "test",
+        ],
+    ),
+    (
+        "Clusters",
+        &[
+            "create", "save", "fork", "get", "exec", "cp", "export", "delete", "do",
+        ],
+    ),
     ("Images", &["build"]),
     ("Machine", &["doctor", "gc"]),
     ("joinder itself", &["version", "completion", "man", "help"]),
@@ -25,30 +35,50 @@ pub(super) fn command(called: InvokedAs) -> Command {
     let mut built = command.clone();
     built.build();
     let list = groups(&built);
-    command.help_template(format!("{{about}}{{after-help}}\n\n{{usage-heading}} {{usage}}\n\n{list}Options:\n{{options}}"))
+    command.help_template(format!(
+        "{{about}}{{after-help}}\n\n{{usage-heading}} {{usage}}\n\n{list}Options:\n{{options}}"
+    ))
 }
 
 /// Help that begins with the examples and has no blank lines between flags, also with `--help`.
 pub(super) fn short(command: Command) -> Command {
-    let help = Arg::new("help").short('h').long("help").help("Print help").action(ArgAction::HelpShort);
+    let help = Arg::new("help")
+        .short('h')
+        .long("help")
+        .help("Print help")
+        .action(ArgAction::HelpShort);
     let template = "{about}{after-help}\n\n{usage-heading} {usage}\n\n{all-args}";
-    command.disable_help_flag(true).arg(help).help_template(template).mut_subcommands(short)
+    command
+        .disable_help_flag(true)
+        .arg(help)
+        .help_template(template)
+        .mut_subcommands(short)
 }
 
 fn groups(command: &Command) -> String {
-    let verbs: Vec<&Command> = command.get_subcommands().filter(|c| !c.is_hide_set()).collect();
+    let verbs: Vec<&Command> = command
+        .get_subcommands()
+        .filter(|c| !c.is_hide_set())
+        .collect();
     let widest = verbs.iter().map(|c| c.get_name().len()).max().unwrap_or(0);
     let line = |verb: &Command| format!("  {:widest$}  {}\n", verb.get_name(), about(verb));
     let mut text = String::new();
     for (group, names) in GROUPS {
-        let lines: String = names.iter().filter_map(|name| verbs.iter().find(|v| v.get_name() == *name)).map(|v| line(v)).collect();
+        let lines: String = names
+            .iter()
+            .filter_map(|name| verbs.iter().find(|v| v.get_name() == *name))
+            .map(|v| line(v))
+            .collect();
         let _ = write!(text, "{group}:\n{lines}\n");
     }
     text
 }
 
 fn about(command: &Command) -> String {
-    command.get_about().map(ToString::to_string).unwrap_or_default()
+    command
+        .get_about()
+        .map(ToString::to_string)
+        .unwrap_or_default()
 }
 
 /// `joinder completion SHELL`.
@@ -91,7 +121,10 @@ mod tests {
 
     /// A command with its subcommands.
     fn section(command: &Command, text: &mut String) {
-        let below: Vec<&Command> = command.get_subcommands().filter(|c| c.get_name() != "help" && !c.is_hide_set()).collect();
+        let below: Vec<&Command> = command
+            .get_subcommands()
+            .filter(|c| c.get_name() != "help" && !c.is_hide_set())
+            .collect();
         for command in &below {
             section(command, text);
         }
@@ -101,10 +134,22 @@ mod tests {
         let name = command.get_bin_name().unwrap_or(command.get_name());
         let usage = command.clone().render_usage().to_string();
         let usage = usage.trim_start_matches("Usage: ");
-        let _ = write!(text, "\n## `{name}`\n\n{}.\n\n```\n{usage}\n```\n", about(command));
-        let args: Vec<String> = command.get_arguments().filter(|a| !a.is_hide_set() && !is_clap_s(a)).map(row).collect();
+        let _ = write!(
+            text,
+            "\n## `{name}`\n\n{}.\n\n```\n{usage}\n```\n",
+            about(command)
+        );
+        let args: Vec<String> = command
+            .get_arguments()
+            .filter(|a| !a.is_hide_set() && !is_clap_s(a))
+            .map(row)
+            .collect();
         if !args.is_empty() {
-            let _ = write!(text, "\n| argument | means | default |\n|---|---|---|\n{}", args.concat());
+            let _ = write!(
+                text,
+                "\n| argument | means | default |\n|---|---|---|\n{}",
+                args.concat()
+            );
         }
         if let Some(more) = command.get_after_help() {
             text.extend(more.to_string().split("\n\n").map(paragraph));
@@ -113,8 +158,10 @@ mod tests {
 
     /// A paragraph of the help: its text, then its indented lines as commands.
     fn paragraph(help: &str) -> String {
-        let (commands, words): (Vec<&str>, Vec<&str>) =
-            help.lines().filter(|line| *line != "Examples:").partition(|line| line.starts_with("  "));
+        let (commands, words): (Vec<&str>, Vec<&str>) = help
+            .lines()
+            .filter(|line| *line != "Examples:")
+            .partition(|line| line.starts_with("  "));
         let commands: Vec<&str> = commands.into_iter().map(str::trim).collect();
 
         let mut text = String::new();
@@ -129,27 +176,55 @@ mod tests {
 
     fn row(arg: &clap::Arg) -> String {
         let cell = |text: &str| text.replace('|', "\\|").replace('*', "\\*");
-        let values: Vec<String> = arg.get_value_names().unwrap_or_default().iter().map(ToString::to_string).collect();
-        let values = if arg.get_action().takes_values() { values.join(" ") } else { String::new() };
+        let values: Vec<String> = arg
+            .get_value_names()
+            .unwrap_or_default()
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        let values = if arg.get_action().takes_values() {
+            values.join(" ")
+        } else {
+            String::new()
+        };
         let long = arg.get_long().map(|long| format!("--{long}"));
         let short = arg.get_short().map(|short| format!("-{short}"));
         let flags: Vec<String> = short.into_iter().chain(long).collect();
-        let name = if flags.is_empty() { values } else { format!("{} {values}", flags.join(", ")).trim_end().to_owned() };
+        let name = if flags.is_empty() {
+            values
+        } else {
+            format!("{} {values}", flags.join(", "))
+                .trim_end()
+                .to_owned()
+        };
         let mut means = arg.get_help().map(ToString::to_string).unwrap_or_default();
-        let mut default: Vec<String> = arg.get_default_values().iter().map(|v| v.to_string_lossy().into_owned()).collect();
+        let mut default: Vec<String> = arg
+            .get_default_values()
+            .iter()
+            .map(|v| v.to_string_lossy().into_owned())
+            .collect();
         if let Some((words, own)) = means.clone().split_once(" [default: ") {
             words.clone_into(&mut means);
             default = vec![own.trim_end_matches(']').to_owned()];
         }
-        let choices: Vec<String> =
-            arg.get_possible_values().iter().filter(|v| !v.is_hide_set()).map(|v| format!("`{}`", v.get_name())).collect();
+        let choices: Vec<String> = arg
+            .get_possible_values()
+            .iter()
+            .filter(|v| !v.is_hide_set())
+            .map(|v| format!("`{}`", v.get_name()))
+            .collect();
         if !choices.is_empty() && arg.get_action().takes_values() {
             let _ = write!(means, ": {}", choices.join(", "));
         }
         if !arg.get_action().takes_values() {
             default.clear();
         }
-        format!("| `{}` | {} | {} |\n", cell(&name), cell(&means), cell(&default.join(" ")))
+        format!(
+            "| `{}` | {} | {} |\n",
+            cell(&name),
+            cell(&means),
+            cell(&default.join(" "))
+        )
     }
 
     #[test]
@@ -169,7 +244,10 @@ mod tests {
 
     /// Collects commands without subcommands, such as `run` and `get clusters`.
     fn leaves<'a>(command: &'a Command, found: &mut Vec<&'a Command>) {
-        let mut below = command.get_subcommands().filter(|c| c.get_name() != "help" && !c.is_hide_set()).peekable();
+        let mut below = command
+            .get_subcommands()
+            .filter(|c| c.get_name() != "help" && !c.is_hide_set())
+            .peekable();
         if below.peek().is_none() {
             found.push(command);
         }
@@ -186,18 +264,34 @@ mod tests {
         assert!(all.len() > 10);
         for verb in all {
             let name = verb.get_bin_name().unwrap_or_default();
-            assert!(!about(verb).is_empty() && !about(verb).ends_with('.'), "{name}: one line without a full stop");
-            let takes = verb.get_arguments().any(|a| !a.is_hide_set() && !is_clap_s(a));
-            let shows = verb.get_after_help().is_some_and(|h| h.to_string().contains("Examples:\n"));
-            assert!(!takes || shows, "{name} takes arguments and has no examples");
+            assert!(
+                !about(verb).is_empty() && !about(verb).ends_with('.'),
+                "{name}: one line without a full stop"
+            );
+            let takes = verb
+                .get_arguments()
+                .any(|a| !a.is_hide_set() && !is_clap_s(a));
+            let shows = verb
+                .get_after_help()
+                .is_some_and(|h| h.to_string().contains("Examples:\n"));
+            assert!(
+                !takes || shows,
+                "{name} takes arguments and has no examples"
+            );
         }
     }
 
     #[test]
     fn the_help_lists_every_verb_once() {
         let help = command(InvokedAs::Joinder).render_help().to_string();
-        for verb in Cli::command().get_subcommands().filter(|c| !c.is_hide_set()) {
-            let lines = help.lines().filter(|l| l.starts_with(&format!("  {} ", verb.get_name()))).count();
+        for verb in Cli::command()
+            .get_subcommands()
+            .filter(|c| !c.is_hide_set())
+        {
+            let lines = help
+                .lines()
+                .filter(|l| l.starts_with(&format!("  {} ", verb.get_name())))
+                .count();
             assert_eq!(lines, 1, "{}:\n{help}", verb.get_name());
         }
     }

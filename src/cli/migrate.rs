@@ -24,18 +24,30 @@ pub(super) struct MigrateArgs {
 pub(super) fn migrate(args: &MigrateArgs) -> Ended {
     let file = args.file.display();
     let request = files::request(&VarArgs::default());
-    let migration = kinder::migrate(&args.file, &request).map_err(|problems| Failure(Exit::BadFile, problems.to_string()))?;
+    let migration = kinder::migrate(&args.file, &request)
+        .map_err(|problems| Failure(Exit::BadFile, problems.to_string()))?;
     let Some(Migration { text, notes }) = migration else {
-        diag::say(&format!("{file} is of version 2 already: there is nothing to migrate"));
+        diag::say(&format!(
+            "{file} is of version 2 already: there is nothing to migrate"
+        ));
         return Ok(Exit::Passed);
     };
     for note in notes {
         diag::say(&format!("note: {note}"));
     }
 
-    let Some(output) = args.output.as_ref().filter(|output| output.as_os_str() != "-") else { return show::verbatim(&text) };
+    let Some(output) = args
+        .output
+        .as_ref()
+        .filter(|output| output.as_os_str() != "-")
+    else {
+        return show::verbatim(&text);
+    };
     write_new_file(output, &text).map_err(|error| Exit::BadEnvironment.because(error))?;
-    diag::say(&format!("wrote {file} in version 2 to {}", output.display()));
+    diag::say(&format!(
+        "wrote {file} in version 2 to {}",
+        output.display()
+    ));
     Ok(Exit::Passed)
 }
 

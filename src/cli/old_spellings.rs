@@ -23,7 +23,11 @@ const COMPARE: &str = "compare";
 const CLUSTER_NAME: &str = "cluster_name";
 
 /// Applies the old spellings to `words`. `current` is what today's grammar has made of them.
-pub(super) fn fall_back(current: Result<Cli, clap::Error>, words: &[OsString], called: InvokedAs) -> Result<Cli, clap::Error> {
+pub(super) fn fall_back(
+    current: Result<Cli, clap::Error>,
+    words: &[OsString],
+    called: InvokedAs,
+) -> Result<Cli, clap::Error> {
     if current.as_ref().is_err_and(is_help_or_version) {
         return current;
     }
@@ -44,7 +48,10 @@ pub(super) fn fall_back(current: Result<Cli, clap::Error>, words: &[OsString], c
 }
 
 fn is_help_or_version(error: &clap::Error) -> bool {
-    matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion)
+    matches!(
+        error.kind(),
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
+    )
 }
 
 fn add_old_spellings(grammar: clap::Command) -> clap::Command {
@@ -61,39 +68,69 @@ fn add_old_spellings(grammar: clap::Command) -> clap::Command {
 
 /// `report DIR --compare OTHER`.
 fn add_compare(report: clap::Command) -> clap::Command {
-    let compare = Arg::new(COMPARE).long(COMPARE).value_name("DIR").value_parser(value_parser!(PathBuf));
-    report.arg(compare.requires("dir").conflicts_with_all(["issue", "rounds"]).hide(true))
+    let compare = Arg::new(COMPARE)
+        .long(COMPARE)
+        .value_name("DIR")
+        .value_parser(value_parser!(PathBuf));
+    report.arg(
+        compare
+            .requires("dir")
+            .conflicts_with_all(["issue", "rounds"])
+            .hide(true),
+    )
 }
 
 /// `watch NAME` and `advise NAME`.
 fn add_cluster_name(command: clap::Command) -> clap::Command {
-    command.arg(Arg::new(CLUSTER_NAME).value_name("NAME").conflicts_with("name").hide(true))
+    command.arg(
+        Arg::new(CLUSTER_NAME)
+            .value_name("NAME")
+            .conflicts_with("name")
+            .hide(true),
+    )
 }
 
 fn add_build_aliases(build: clap::Command) -> clap::Command {
     build
         .mut_subcommand("node-image", add_image_aliases)
         .mut_subcommand("etcd-image", add_image_aliases)
-        .mut_subcommand("etcd-image", |etcd| etcd.mut_arg("etcd_version", |arg| arg.alias("version")))
+        .mut_subcommand("etcd-image", |etcd| {
+            etcd.mut_arg("etcd_version", |arg| arg.alias("version"))
+        })
 }
 
 fn add_image_aliases(command: clap::Command) -> clap::Command {
-    command.mut_arg("dry_run", |arg| arg.alias("print-plan")).mut_arg("image", |arg| arg.alias("tag"))
+    command
+        .mut_arg("dry_run", |arg| arg.alias("print-plan"))
+        .mut_arg("image", |arg| arg.alias("tag"))
 }
 
 /// `-o wide` for `-o table`, in a command and all below it.
 fn add_wide_output(command: clap::Command) -> clap::Command {
-    command.mut_args(accept_wide).mut_subcommands(add_wide_output)
+    command
+        .mut_args(accept_wide)
+        .mut_subcommands(add_wide_output)
 }
 
 fn accept_wide(arg: Arg) -> Arg {
     if arg.get_value_parser().type_id() != TypeId::of::<Output>() {
         return arg;
     }
-    let names = Output::value_variants().iter().filter_map(ValueEnum::to_possible_value);
-    let names = names.map(|name| if name.get_name() == "table" { name.alias("wide") } else { name });
+    let names = Output::value_variants()
+        .iter()
+        .filter_map(ValueEnum::to_possible_value);
+    let names = names.map(|name| {
+        if name.get_name() == "table" {
+            name.alias("wide")
+        } else {
+            name
+        }
+    });
 
-    arg.value_parser(PossibleValuesParser::new(names).map(|name| Output::from_str(&name, false).unwrap_or(Output::Table)))
+    arg.value_parser(
+        PossibleValuesParser::new(names)
+            .map(|name| Output::from_str(&name, false).unwrap_or(Output::Table)),
+    )
 }
 
 /// `--version` after a command, and after all below it.
@@ -102,23 +139,37 @@ fn add_version_flag(command: clap::Command) -> clap::Command {
     if ["etcd-image", "exec"].contains(&command.get_name()) {
         return command;
     }
-    let flag = Arg::new("version").short('V').long("version").action(ArgAction::Version).hide(true);
+    let flag = Arg::new("version")
+        .short('V')
+        .long("version")
+        .action(ArgAction::Version)
+        .hide(true);
 
-    command.version(env!("CARGO_PKG_VERSION")).disable_version_flag(true).arg(flag).mut_subcommands(add_version_flag)
+    command
+        .version(env!("CARGO_PKG_VERSION"))
+        .disable_version_flag(true)
+        .arg(flag)
+        .mut_subcommands(add_version_flag)
 }
 
 /// Parses by a grammar that has the old spellings.
 fn parse_old(words: &[OsString], called: InvokedAs) -> Result<Cli, clap::Error> {
     let mut grammar = add_old_spellings(manual::command(called));
     // only at the end: `create cluster --version v1.36` must not succeed without creating anything
-    if words.last().is_some_and(|word| word == "--version" || word == "-V") {
+    if words
+        .last()
+        .is_some_and(|word| word == "--version" || word == "-V")
+    {
         grammar = grammar.mut_subcommands(add_version_flag);
     }
 
     let matches = pflag::matches(grammar, words)?;
     if let Some(migrate) = matches.subcommand_matches(MIGRATE) {
         let command = Command::Migrate(MigrateArgs::from_arg_matches(migrate)?);
-        return Ok(Cli { loglevel: matches.get_one("loglevel").cloned(), command });
+        return Ok(Cli {
+            loglevel: matches.get_one("loglevel").cloned(),
+            command,
+        });
     }
 
     let mut cli = Cli::from_arg_matches(&matches)?;
@@ -145,7 +196,9 @@ fn apply_old_arguments(command: &mut Command, arguments: &ArgMatches) {
 
 /// `get artifacts …` as `get runs …`, if its arguments fit.
 fn parse_as_get_runs(words: &[OsString]) -> Option<Cli> {
-    let index = words.windows(2).position(|pair| pair == ["get", "artifacts"])?;
+    let index = words
+        .windows(2)
+        .position(|pair| pair == ["get", "artifacts"])?;
     let mut renamed = words.to_vec();
     renamed[index + 1] = "runs".into();
 
@@ -155,7 +208,9 @@ fn parse_as_get_runs(words: &[OsString]) -> Option<Cli> {
 
 /// Does `get runs` name a folder that has runs, and that cannot be the source of a release's files?
 fn names_folder_of_runs(cli: &Cli) -> bool {
-    let Command::Get(Get::Runs { dir, .. }) = &cli.command else { return false };
+    let Command::Get(Get::Runs { dir, .. }) = &cli.command else {
+        return false;
+    };
     let is_local = matches!(dir.to_string_lossy().parse(), Ok(Origin::Local(_)));
 
     is_local && !dir.join("kubeadm").is_file() && runs::has_runs(dir)
@@ -163,7 +218,14 @@ fn names_folder_of_runs(cli: &Cli) -> bool {
 
 /// `--etcd 3.7.3`, `--etcd go:3.7.3` and `--etcd path:bin`, unless there is a file or folder of that name.
 fn read_etcd_as_source(args: &mut NodeImageArgs) {
-    let Some(text) = args.etcd.as_deref().filter(|path| !path.exists()).and_then(Path::to_str) else { return };
+    let Some(text) = args
+        .etcd
+        .as_deref()
+        .filter(|path| !path.exists())
+        .and_then(Path::to_str)
+    else {
+        return;
+    };
     let Ok(source) = text.parse::<Source>();
 
     match source {
@@ -178,5 +240,6 @@ fn read_etcd_as_source(args: &mut NodeImageArgs) {
 }
 
 fn begins_like_a_version(text: &str) -> bool {
-    text.trim_start_matches('v').starts_with(|first: char| first.is_ascii_digit())
+    text.trim_start_matches('v')
+        .starts_with(|first: char| first.is_ascii_digit())
 }

@@ -14,6 +14,7 @@ use super::{InvokedAs, manual, old_spellings, pflag};
 pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let called = InvokedAs::of(words.first().map(OsString::as_os_str).unwrap_or_default());
 
-    let current = pflag::matches(manual::command(called), words).and_then(|matches| Cli::from_arg_matches(&matches));
+    let current = pflag::matches(manual::command(called), words)
+        .and_then(|matches| Cli::from_arg_matches(&matches));
     old_spellings::fall_back(current, words, called)
 }

@@ -6,7 +6,12 @@ use super::{Ended, EnvironmentError, Exit, diag, show};
 use crate::report::{compare, events, events_file, issue, merge, rebuild};
 use crate::runner::Replay;
 
-pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf], other_dir: Option<&Path>) -> Ended {
+pub(super) fn report(
+    dir: Option<&Path>,
+    as_issue: bool,
+    rounds: &[PathBuf],
+    other_dir: Option<&Path>,
+) -> Ended {
     let warn = |doubt: &String| diag::say(&format!("warning: {doubt}"));
     let Some(dir) = dir else {
         let merged = merge(rounds)?;
@@ -28,9 +33,15 @@ pub(super) fn report(dir: Option<&Path>, as_issue: bool, rounds: &[PathBuf], oth
     rebuilt.doubts.iter().for_each(warn);
     // the verdicts are derived again, because this version may judge better than the one that recorded the run
     let mut run = Replay::default();
-    events(dir, |told| run.apply(told).iter().for_each(|text| warn(&format!("judged again, {text}"))))?;
+    events(dir, |told| {
+        run.apply(told)
+            .iter()
+            .for_each(|text| warn(&format!("judged again, {text}")))
+    })?;
 
-    let Some(other_dir) = other_dir else { return show::write(&format!("{}\n", rebuilt.page.display())) };
+    let Some(other_dir) = other_dir else {
+        return show::write(&format!("{}\n", rebuilt.page.display()));
+    };
     let compared = compare(dir, other_dir).map_err(|error| Exit::BadEnvironment.because(error))?;
     compared.doubts.iter().for_each(warn);
     show::write(&format!("{}\n", compared.page.display()))
@@ -42,7 +53,10 @@ fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
         return Ok(path);
     }
 
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let folder = path
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
     if events_file(folder).file_name() == path.file_name() {
         return Ok(folder);
     }

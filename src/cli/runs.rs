@@ -37,12 +37,21 @@ pub(super) fn runs(dir: &Path, output: Output) -> Ended {
     }
     let or = |text: &Option<String>| text.clone().unwrap_or_else(|| "?".into());
     let row = |k: &Kept| {
-        let exit = k.exit.map_or_else(|| "unfinished".to_owned(), |exit| exit.to_string());
+        let exit = k
+            .exit
+            .map_or_else(|| "unfinished".to_owned(), |exit| exit.to_string());
         let began = or(&k.began);
-        let began = began.split_once('.').map_or(began.clone(), |(seconds, _)| format!("{seconds}Z"));
+        let began = began
+            .split_once('.')
+            .map_or(began.clone(), |(seconds, _)| format!("{seconds}Z"));
         [k.name.clone(), began, or(&k.workflow), exit]
     };
-    show::rows(output, ["NAME", "BEGAN", "WORKFLOW", "EXIT"], kept.iter().map(row).collect(), &json!(kept))
+    show::rows(
+        output,
+        ["NAME", "BEGAN", "WORKFLOW", "EXIT"],
+        kept.iter().map(row).collect(),
+        &json!(kept),
+    )
 }
 
 /// Is `dir` a run, or a folder with runs?
@@ -54,7 +63,12 @@ pub(super) fn has_runs(dir: &Path) -> bool {
 fn list(dir: &Path) -> anyhow::Result<Vec<Kept>> {
     let read = |path: &Path, name: String| {
         let events = events_file(path);
-        events.is_file().then(|| kept(&events, name).with_context(|| format!("cannot read {}", events.display()))).transpose()
+        events
+            .is_file()
+            .then(|| {
+                kept(&events, name).with_context(|| format!("cannot read {}", events.display()))
+            })
+            .transpose()
     };
     if let Some(own) = read(dir, dir.display().to_string())? {
         return Ok(vec![own]);
@@ -63,10 +77,16 @@ fn list(dir: &Path) -> anyhow::Result<Vec<Kept>> {
     if !dir.try_exists().unwrap_or(true) {
         return Ok(all);
     }
-    for entry in fs::read_dir(dir).with_context(|| format!("cannot read folder {}", dir.display()))?.flatten() {
+    for entry in fs::read_dir(dir)
+        .with_context(|| format!("cannot read folder {}", dir.display()))?
+        .flatten()
+    {
         // skips the link `latest`
         if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            all.extend(read(&entry.path(), entry.file_name().to_string_lossy().into_owned())?);
+            all.extend(read(
+                &entry.path(),
+                entry.file_name().to_string_lossy().into_owned(),
+            )?);
         }
     }
     all.sort_by(|a, b| (&a.began, &a.name).cmp(&(&b.began, &b.name)));
@@ -74,13 +94,21 @@ fn list(dir: &Path) -> anyhow::Result<Vec<Kept>> {
 }
 
 fn kept(events: &Path, name: String) -> std::io::Result<Kept> {
-    let mut kept = Kept { name, run: None, began: None, workflow: None, exit: None };
+    let mut kept = Kept {
+        name,
+        run: None,
+        began: None,
+        workflow: None,
+        exit: None,
+    };
     let mut lines = input::open(events)?.take(FIRST as u64 * LONGEST);
     for _ in 0..FIRST {
         let mut line = Vec::new();
         lines.read_until(b'\n', &mut line)?;
         // A damaged line is skipped; later ones may be fine.
-        let Ok(event) = serde_json::from_slice::<Value>(&line) else { continue };
+        let Ok(event) = serde_json::from_slice::<Value>(&line) else {
+            continue;
+        };
         let text = |key: &str| event[key].as_str().map(str::to_owned);
         match event["type"].as_str() {
             Some("run-started") => (kept.run, kept.began) = (text("run"), text("wall")),
@@ -92,9 +120,15 @@ fn kept(events: &Path, name: String) -> std::io::Result<Kept> {
         }
     }
     let tail = tail(events)?;
-    let last = tail.trim_ascii_end().rsplit(|b| *b == b'\n').next().unwrap_or_default();
+    let last = tail
+        .trim_ascii_end()
+        .rsplit(|b| *b == b'\n')
+        .next()
+        .unwrap_or_default();
     let last: Value = serde_json::from_slice(last).unwrap_or_default();
-    kept.exit = last["exit"].as_u64().filter(|_| last["type"] == "run-finished");
+    kept.exit = last["exit"]
+        .as_u64()
+        .filter(|_| last["type"] == "run-finished");
     Ok(kept)
 }
 
@@ -128,8 +162,7 @@ mod tests {
 
     const STARTED: &str = r#"{"seq":1,"mono_ns":1,"wall":"2026-12-01T15:03:21.302137231Z","type":"run-started","run":"ab","format":2}"#;
     const CASE: &str = r#"{"seq":2,"mono_ns":2,"wall":"2026-12-01T15:03:22Z","type":"case-started","file":"workflows/join/single.yaml"}"#;
-    const FINISHED: &str =
-        r#"{"seq":3,"mono_ns":3,"wall":"2026-12-01T15:03:23Z","type":"run-finished","exit":100,"took":{"secs":1,"nanos":0}}"#;
+    const FINISHED: &str = r#"{"seq":3,"mono_ns":3,"wall":"2026-12-01T15:03:23Z","type":"run-finished","exit":100,"took":{"secs":1,"nanos":0}}"#;
 
     fn of(text: &str) -> Kept {
         let dir = tempfile::tempdir().expect("a folder");
@@ -148,7 +181,10 @@ mod tests {
         let kept = of(&format!("{STARTED}\n{CASE}\n{FINISHED}\n"));
         assert_eq!((kept.run.as_deref(), kept.exit), (Some("ab"), Some(100)));
         assert_eq!(kept.workflow.as_deref(), Some("workflows/join/single.yaml"));
-        assert_eq!(kept.began.as_deref(), Some("2026-12-01T15:03:21.302137231Z"));
+        assert_eq!(
+            kept.began.as_deref(),
+            Some("2026-12-01T15:03:21.302137231Z")
+        );
     }
 
     #[test]
@@ -157,10 +193,19 @@ mod tests {
         for cut in 0..whole.len() - 1 {
             let kept = of(&whole[..cut]);
             assert_eq!(kept.exit, None, "{cut}");
-            assert_eq!(kept.workflow.is_some(), cut > STARTED.len() + CASE.len(), "{cut}");
+            assert_eq!(
+                kept.workflow.is_some(),
+                cut > STARTED.len() + CASE.len(),
+                "{cut}"
+            );
         }
         assert_eq!(of("\0\0\0\nnot json\n").began, None);
-        assert_eq!(of(&format!("half of a li\n{STARTED}\n{CASE}\n")).run.as_deref(), Some("ab"));
+        assert_eq!(
+            of(&format!("half of a li\n{STARTED}\n{CASE}\n"))
+                .run
+                .as_deref(),
+            Some("ab")
+        );
     }
 
     #[test]

@@ -8,6 +8,8 @@ use super::{Ended, Exit, show};
 use crate::sys::packed::packed;
 
 pub(super) fn schema() -> Ended {
-    let schema = packed!("schema/workflow.v2.json").text().context("cannot unpack the schema from joinder");
+    let schema = packed!("schema/workflow.v2.json")
+        .text()
+        .context("cannot unpack the schema from joinder");
     show::verbatim(&schema.map_err(|error| Exit::Unexpected.because(error))?)
 }

@@ -12,8 +12,17 @@ use crate::report::{harmless, harmless_json, printable};
 use crate::sys::secret::mask_json;
 
 /// Prints rows in the requested format; the first column is the name.
-pub(super) fn rows<const N: usize>(output: Output, head: [&str; N], rows: Vec<[String; N]>, all: &Value) -> Ended {
-    let names = rows.iter().map(|row| format!("{}\n", row[0])).collect::<Vec<_>>().concat();
+pub(super) fn rows<const N: usize>(
+    output: Output,
+    head: [&str; N],
+    rows: Vec<[String; N]>,
+    all: &Value,
+) -> Ended {
+    let names = rows
+        .iter()
+        .map(|row| format!("{}\n", row[0]))
+        .collect::<Vec<_>>()
+        .concat();
     data(output, &names, &table(head, rows), all)
 }
 
@@ -23,16 +32,24 @@ pub(super) fn data(output: Output, names: &str, text: &str, all: &Value) -> Ende
         Output::Name => write(names),
         Output::Table => write(text),
         Output::Json => json(all),
-        Output::Yaml => document(&serde_saphyr::to_string(&mask_json(all)).context("cannot write YAML")?),
+        Output::Yaml => {
+            document(&serde_saphyr::to_string(&mask_json(all)).context("cannot write YAML")?)
+        }
     }
 }
 
 /// Columns of equal width.
 pub(super) fn table<const N: usize>(head: [&str; N], mut rows: Vec<[String; N]>) -> String {
     rows.insert(0, head.map(str::to_owned));
-    let widths: Vec<usize> = (0..N).map(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0)).collect();
+    let widths: Vec<usize> = (0..N)
+        .map(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0))
+        .collect();
     let line = |row: &[String; N]| {
-        let cells: Vec<String> = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}  ")).collect();
+        let cells: Vec<String> = row
+            .iter()
+            .zip(&widths)
+            .map(|(cell, width)| format!("{cell:<width$}  "))
+            .collect();
         format!("{}\n", cells.concat().trim_end())
     };
     rows.iter().map(line).collect()
@@ -74,9 +91,8 @@ pub(super) fn forward(is_error: bool, bytes: &[u8]) -> io::Result<()> {
 /// The result of writing to standard output. Its reader may have stopped (`| head`).
 pub(super) fn written(result: io::Result<()>) -> Ended {
     match result {
-        Err(e) if e.kind() != io::ErrorKind::BrokenPipe => {
-            Err(Exit::Unexpected.because(anyhow::Error::new(e).context("cannot write to standard output")))
-        }
+        Err(e) if e.kind() != io::ErrorKind::BrokenPipe => Err(Exit::Unexpected
+            .because(anyhow::Error::new(e).context("cannot write to standard output"))),
         _ => Ok(Exit::Passed),
     }
 }

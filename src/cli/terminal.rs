@@ -39,12 +39,28 @@ impl Drop for Raw {
 }
 
 /// Runs the command and returns its exit code.
-pub(super) async fn connect(container: &str, args: &ExecArgs, env: BTreeMap<String, String>, stop: &Stop) -> anyhow::Result<u8> {
-    let terminal = args.tty.then(|| tcgetattr(stdin())).transpose().context("-t needs a terminal; for a pipe or a file, use only -i")?;
+pub(super) async fn connect(
+    container: &str,
+    args: &ExecArgs,
+    env: BTreeMap<String, String>,
+    stop: &Stop,
+) -> anyhow::Result<u8> {
+    let terminal = args
+        .tty
+        .then(|| tcgetattr(stdin()))
+        .transpose()
+        .context("-t needs a terminal; for a pipe or a file, use only -i")?;
     let engine = Arc::new(DockerEngine::connect().await?);
-    let env = env.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
+    let env = env
+        .into_iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
     let start = engine.start_exec(container, &args.command, env, args.tty);
-    let Exec { id, mut input, output } = limited(SHORT, "run a command in container", container, start).await?;
+    let Exec {
+        id,
+        mut input,
+        output,
+    } = limited(SHORT, "run a command in container", container, start).await?;
     let _raw = terminal.map(Raw::set).transpose()?;
     let mut tasks = JoinSet::new();
     tasks.spawn(async move {
@@ -53,7 +69,11 @@ pub(super) async fn connect(container: &str, args: &ExecArgs, env: BTreeMap<Stri
         let _ = input.shutdown().await;
     });
     if args.tty {
-        let (engine, id, mut resized) = (engine.clone(), id.clone(), signal(SignalKind::window_change())?);
+        let (engine, id, mut resized) = (
+            engine.clone(),
+            id.clone(),
+            signal(SignalKind::window_change())?,
+        );
         tasks.spawn(async move {
             loop {
                 // fails when the command has ended
@@ -66,7 +86,13 @@ pub(super) async fn connect(container: &str, args: &ExecArgs, env: BTreeMap<Stri
 }
 
 /// Passes on the output of a command that the engine runs, and returns its exit code.
-pub(super) async fn follow(runtime: &dyn Runtime, id: &str, mut output: Pieces, name: &str, stop: &Stop) -> anyhow::Result<u8> {
+pub(super) async fn follow(
+    runtime: &dyn Runtime,
+    id: &str,
+    mut output: Pieces,
+    name: &str,
+    stop: &Stop,
+) -> anyhow::Result<u8> {
     loop {
         let piece = tokio::select! {
             piece = output.next() => piece,
@@ -77,5 +103,9 @@ pub(super) async fn follow(runtime: &dyn Runtime, id: &str, mut output: Pieces, 
             None => break,
         }
     }
-    Ok(runtime.exec_code(id).await?.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
+    Ok(runtime
+        .exec_code(id)
+        .await?
+        .and_then(|code| u8::try_from(code).ok())
+        .unwrap_or(1))
 }

@@ -31,7 +31,9 @@ impl Cluster {
         })
         .await?;
         if let Some(balancer) = &self.load_balancer {
-            balancer.change(|backends| _ = backends.insert(node.name.clone(), node.address)).await?;
+            balancer
+                .change(|backends| _ = backends.insert(node.name.clone(), node.address))
+                .await?;
         }
         Ok(())
     }
@@ -42,7 +44,9 @@ impl Cluster {
     /// The engine's.
     pub async fn dismiss(&self, node: &Node) -> Result<(), NodeError> {
         if let Some(balancer) = &self.load_balancer {
-            balancer.change(|backends| _ = backends.remove(&node.name)).await?;
+            balancer
+                .change(|backends| _ = backends.remove(&node.name))
+                .await?;
         }
         Ok(())
     }
@@ -67,15 +71,23 @@ impl Cluster {
     pub async fn ready_nodes(&self) -> Result<(Vec<String>, Vec<String>), String> {
         let objects = self.node_objects().await?;
         let container_of = |object: &NodeObject| {
-            let owns =
-                |node: &&Arc<Node>| NodeObject::of_container(&objects, &node.name, node.address).is_some_and(|o| o.name == object.name);
+            let owns = |node: &&Arc<Node>| {
+                NodeObject::of_container(&objects, &node.name, node.address)
+                    .is_some_and(|o| o.name == object.name)
+            };
             self.nodes.iter().find(owns)
         };
 
         let (mut ready, mut waiting) = (Vec::new(), Vec::new());
         for object in &objects {
-            let name = container_of(object).map_or(&object.name, |node| &node.name).clone();
-            if object.is_ready { ready.push(name) } else { waiting.push(name) }
+            let name = container_of(object)
+                .map_or(&object.name, |node| &node.name)
+                .clone();
+            if object.is_ready {
+                ready.push(name)
+            } else {
+                waiting.push(name)
+            }
         }
         Ok((ready, waiting))
     }
@@ -86,11 +98,14 @@ impl Cluster {
     /// Why there is no list of Node objects.
     pub async fn node_object_name(&self, node: &Node) -> Result<String, String> {
         let objects = self.node_objects().await?;
-        Ok(NodeObject::of_container(&objects, &node.name, node.address).map_or(&node.name, |object| &object.name).clone())
+        Ok(NodeObject::of_container(&objects, &node.name, node.address)
+            .map_or(&node.name, |object| &object.name)
+            .clone())
     }
 
     async fn node_objects(&self) -> Result<Vec<NodeObject>, String> {
-        let list: Value = serde_json::from_str(&self.ask_api("/api/v1/nodes").await?).map_err(|e| e.to_string())?;
+        let list: Value = serde_json::from_str(&self.ask_api("/api/v1/nodes").await?)
+            .map_err(|e| e.to_string())?;
         Ok(NodeObject::parse_list(&list).ok_or("no list of nodes")?)
     }
 
@@ -104,7 +119,10 @@ impl Cluster {
             match node.agent().ask(get(node, path), ASK).await {
                 Ok(CallResult::Answer { status: 200, body }) => return Ok(body),
                 Ok(CallResult::Answer { status, .. }) => {
-                    said.push(format!("the API server of {} answered {path} with {status}", node.name));
+                    said.push(format!(
+                        "the API server of {} answered {path} with {status}",
+                        node.name
+                    ));
                 }
                 Ok(other) => said.push(format!("{other:?}")),
                 Err(e) => said.push(e.to_string()),
@@ -148,8 +166,15 @@ impl Cluster {
     /// # Errors
     /// The engine's.
     pub async fn balance(&self) -> Result<Option<Vec<String>>, NodeError> {
-        let Some(balancer) = &self.load_balancer else { return Ok(None) };
-        let backends: BTreeMap<_, _> = self.with_api_server().await?.iter().map(|node| (node.name.clone(), node.address)).collect();
+        let Some(balancer) = &self.load_balancer else {
+            return Ok(None);
+        };
+        let backends: BTreeMap<_, _> = self
+            .with_api_server()
+            .await?
+            .iter()
+            .map(|node| (node.name.clone(), node.address))
+            .collect();
         balancer.change(|all| all.clone_from(&backends)).await?;
         Ok(Some(backends.into_keys().collect()))
     }
@@ -158,11 +183,16 @@ impl Cluster {
 /// `None` if the node's own API server is ready, otherwise its answer.
 async fn readyz(node: &Node) -> Result<Option<String>, AgentError> {
     let said = node.agent().ask(get(node, "/readyz"), ASK).await?;
-    let CallResult::Answer { status, body } = said else { return Ok(Some(format!("{said:?}"))) };
+    let CallResult::Answer { status, body } = said else {
+        return Ok(Some(format!("{said:?}")));
+    };
     Ok((status != 200).then(|| format!("{status} {}", body.lines().last().unwrap_or_default())))
 }
 
 /// Sends a request to the node's own API server.
 fn get(node: &Node, path: &str) -> Call {
-    Call::Get { server: format!("https://{}:{}", node.address, path::API_PORT), path: path.to_owned() }
+    Call::Get {
+        server: format!("https://{}:{}", node.address, path::API_PORT),
+        path: path.to_owned(),
+    }
 }

@@ -19,12 +19,24 @@ pub(super) fn authority(cluster: &str) -> Result<Authority, PkiError> {
 }
 
 /// The certificates of one node.
-pub(super) fn files(authority: &Authority, node: &str, address: Ipv4Addr) -> Result<Vec<NodeFile>, PkiError> {
+pub(super) fn files(
+    authority: &Authority,
+    node: &str,
+    address: Ipv4Addr,
+) -> Result<Vec<NodeFile>, PkiError> {
     let until = Timestamp::now() + VALID;
     let addresses = [address, Ipv4Addr::LOCALHOST].map(IpAddr::from).into();
     let dns = vec![node.to_owned(), "localhost".to_owned()];
-    let server = authority.issue(&Leaf { dns, addresses, until, ..Leaf::new(node, Usage::Both) })?;
-    let client = authority.issue(&Leaf { until, ..Leaf::new("joinder", Usage::Client) })?;
+    let server = authority.issue(&Leaf {
+        dns,
+        addresses,
+        until,
+        ..Leaf::new(node, Usage::Both)
+    })?;
+    let client = authority.issue(&Leaf {
+        until,
+        ..Leaf::new("joinder", Usage::Client)
+    })?;
     let [ca_at, client_at, client_key_at] = path::ETCD_CLIENT;
     let [server_at, server_key_at] = path::ETCD_SERVER;
     let all = [
@@ -34,7 +46,9 @@ pub(super) fn files(authority: &Authority, node: &str, address: Ipv4Addr) -> Res
         (server_at, 0o644, &server.cert),
         (server_key_at, 0o600, &server.key),
     ];
-    Ok(all.map(|(path, mode, text)| (path.to_owned(), mode, text.as_bytes().to_vec())).into())
+    Ok(all
+        .map(|(path, mode, text)| (path.to_owned(), mode, text.as_bytes().to_vec()))
+        .into())
 }
 
 /// The peer URL of the member on the node with this address.
@@ -46,7 +60,10 @@ impl EtcdAlone {
     /// The command line of the etcd of the node with this name and address.
     pub fn argv(&self, name: &str, address: Ipv4Addr, start: &Start) -> Vec<String> {
         let ([ca, ..], [cert, key]) = (path::ETCD_CLIENT, path::ETCD_SERVER);
-        let (client, peer) = (format!("https://{address}:{}", path::CLIENT_PORT), peer_url(address));
+        let (client, peer) = (
+            format!("https://{address}:{}", path::CLIENT_PORT),
+            peer_url(address),
+        );
         let mut argv = vec![
             path::ETCD_PROGRAM.to_owned(),
             format!("--name={name}"),
@@ -59,14 +76,26 @@ impl EtcdAlone {
             format!("--initial-advertise-peer-urls={peer}"),
             format!("--listen-metrics-urls=http://{}", path::ETCD_METRICS),
             format!("--initial-cluster={}", start.cluster.join(",")),
-            format!("--initial-cluster-state={}", if start.founds { "new" } else { "existing" }),
+            format!(
+                "--initial-cluster-state={}",
+                if start.founds { "new" } else { "existing" }
+            ),
         ];
         for of in ["", "peer-"] {
-            let files = [("cert-file", cert), ("key-file", key), ("trusted-ca-file", ca), ("client-cert-auth", "true")];
+            let files = [
+                ("cert-file", cert),
+                ("key-file", key),
+                ("trusted-ca-file", ca),
+                ("client-cert-auth", "true"),
+            ];
             argv.extend(files.map(|(name, value)| format!("--{of}{name}={value}")));
         }
         // if a flag is given twice, the last one counts
-        argv.extend(self.args.iter().map(|(name, value)| format!("--{name}={value}")));
+        argv.extend(
+            self.args
+                .iter()
+                .map(|(name, value)| format!("--{name}={value}")),
+        );
         argv
     }
 }
@@ -77,10 +106,21 @@ mod tests {
 
     #[test]
     fn the_users_flags_come_last_and_each_membership_has_its_own_folder() {
-        let alone = EtcdAlone { members: 1, args: vec![("snapshot-count".into(), "100".into())], ..EtcdAlone::default() };
-        let start = Start { cluster: vec!["a=https://10.213.0.11:2380".into()], founds: true, before: 1 };
+        let alone = EtcdAlone {
+            members: 1,
+            args: vec![("snapshot-count".into(), "100".into())],
+            ..EtcdAlone::default()
+        };
+        let start = Start {
+            cluster: vec!["a=https://10.213.0.11:2380".into()],
+            founds: true,
+            before: 1,
+        };
         let argv = alone.argv("a", Ipv4Addr::new(10, 213, 0, 11), &start);
-        assert_eq!(argv.last().map(String::as_str), Some("--snapshot-count=100"));
+        assert_eq!(
+            argv.last().map(String::as_str),
+            Some("--snapshot-count=100")
+        );
         for flag in [
             "--data-dir=/var/lib/etcd/2",
             "--initial-cluster=a=https://10.213.0.11:2380",
@@ -99,7 +139,19 @@ mod tests {
     fn each_node_has_certificates_of_one_authority() {
         let authority = authority("x").expect("made");
         let files = files(&authority, "x-etcd-1", Ipv4Addr::new(10, 213, 0, 11)).expect("signed");
-        let names: Vec<(&str, u32)> = files.iter().map(|(path, mode, _)| (path.rsplit('/').next().unwrap_or_default(), *mode)).collect();
-        assert_eq!(names, [("ca.crt", 0o644), ("client.crt", 0o644), ("client.key", 0o600), ("server.crt", 0o644), ("server.key", 0o600)]);
+        let names: Vec<(&str, u32)> = files
+            .iter()
+            .map(|(path, mode, _)| (path.rsplit('/').next().unwrap_or_default(), *mode))
+            .collect();
+        assert_eq!(
+            names,
+            [
+                ("ca.crt", 0o644),
+                ("client.crt", 0o644),
+                ("client.key", 0o600),
+                ("server.crt", 0o644),
+                ("server.key", 0o600)
+            ]
+        );
     }
 }

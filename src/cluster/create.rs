@@ -55,7 +55,10 @@ impl Creation<'_> {
     /// The labels of everything that is made.
     pub(super) fn labels(&self) -> Labels {
         let mut labels = label::common(self.run, &self.topology.name, self.lifetime);
-        if let Some(file) = self.kubeconfig.and_then(|file| std::path::absolute(file).ok()) {
+        if let Some(file) = self
+            .kubeconfig
+            .and_then(|file| std::path::absolute(file).ok())
+        {
             labels.insert(label::KUBECONFIG.into(), file.display().to_string());
         }
         labels
@@ -67,8 +70,14 @@ impl Creation<'_> {
             return Ok(());
         }
 
-        let result =
-            node::check_agent_starts(self.runtime.as_ref(), &self.images.node, self.overrides, self.labels(), &self.stop.soft).await;
+        let result = node::check_agent_starts(
+            self.runtime.as_ref(),
+            &self.images.node,
+            self.overrides,
+            self.labels(),
+            &self.stop.soft,
+        )
+        .await;
         if let Err(NodeError::Linking(error)) = &result {
             self.stop.abort.request(error);
         }
@@ -81,36 +90,76 @@ impl Creation<'_> {
 /// # Errors
 /// The first error, after all other work has ended, so that nothing is created after the return.
 pub async fn create(creation: &Creation<'_>) -> Result<Cluster, CreateError> {
-    let Creation { topology, images, runtime, events, .. } = *creation;
+    let Creation {
+        topology,
+        images,
+        runtime,
+        events,
+        ..
+    } = *creation;
     let began = Stamp::now();
     super::inventory::refuse_taken(topology, runtime.as_ref()).await?;
     creation.check_linking().await?;
     let labels = creation.labels();
     let secrets = Secrets::random()?;
-    let subnet = network::create(runtime.as_ref(), &topology.name, topology.subnet, label::with_role(labels.clone(), "network")).await?;
-    let authority = topology.etcd.as_ref().map(|_| alone::authority(&topology.name)).transpose()?;
+    let subnet = network::create(
+        runtime.as_ref(),
+        &topology.name,
+        topology.subnet,
+        label::with_role(labels.clone(), "network"),
+    )
+    .await?;
+    let authority = topology
+        .etcd
+        .as_ref()
+        .map(|_| alone::authority(&topology.name))
+        .transpose()?;
     let pod_ranges = topology.pod_ranges(Some(subnet), &PodRanges::new())?;
-    let maker = Maker { creation, labels: &labels, subnet, pod_ranges: &pod_ranges, authority: authority.as_ref(), role: None };
+    let maker = Maker {
+        creation,
+        labels: &labels,
+        subnet,
+        pod_ranges: &pod_ranges,
+        authority: authority.as_ref(),
+        role: None,
+    };
 
     let ports = free_ports(topology.nodes.len() + 1).await?;
     let mut making = JoinSet::new();
     for (place, port) in topology.nodes.iter().zip(&ports) {
         making.spawn(maker.node(place, *port)?);
     }
-    let balancer = topology.load_balancer.then(|| maker.load_balancer(ports[topology.nodes.len()]));
-    let etcd = topology.extras.external_etcd.as_ref().map(|image| maker.external_etcd(image));
-    let (balancer, etcd, made) = tokio::join!(OptionFuture::from(balancer), OptionFuture::from(etcd), making.join_all());
+    let balancer = topology
+        .load_balancer
+        .then(|| maker.load_balancer(ports[topology.nodes.len()]));
+    let etcd = topology
+        .extras
+        .external_etcd
+        .as_ref()
+        .map(|image| maker.external_etcd(image));
+    let (balancer, etcd, made) = tokio::join!(
+        OptionFuture::from(balancer),
+        OptionFuture::from(etcd),
+        making.join_all()
+    );
     let mut nodes = made.into_iter().collect::<Result<Vec<_>, _>>()?;
     let balancer = balancer.transpose()?;
     let external_etcd = etcd.transpose()?;
     nodes.sort_by_key(|(node, _)| node.index);
-    let first = nodes.first().map(|(node, port)| (node.address, *port)).ok_or(CreateError::Stopped)?;
-    let (address, host_port) = balancer.as_ref().map_or(first, |(_, port)| (Topology::load_balancer_address(subnet), *port));
+    let first = nodes
+        .first()
+        .map(|(node, port)| (node.address, *port))
+        .ok_or(CreateError::Stopped)?;
+    let (address, host_port) = balancer.as_ref().map_or(first, |(_, port)| {
+        (Topology::load_balancer_address(subnet), *port)
+    });
     let nodes: Vec<Arc<Node>> = nodes.into_iter().map(|(node, _)| Arc::new(node)).collect();
     let kubernetes = match &images.kubernetes {
         Some(version) => version.clone(),
         None if topology.etcd.is_some() => String::new(),
-        None => String::from_utf8_lossy(&nodes[0].read(path::VERSION).await?).trim().to_owned(),
+        None => String::from_utf8_lossy(&nodes[0].read(path::VERSION).await?)
+            .trim()
+            .to_owned(),
     };
     events.worked(Work::CreateNodes, &topology.name, began);
     Ok(Cluster {
@@ -133,7 +182,10 @@ pub async fn create(creation: &Creation<'_>) -> Result<Cluster, CreateError> {
 
 /// Nodes with their own versions.
 pub(super) fn of_their_own(places: &[NodePlace]) -> BTreeMap<String, String> {
-    places.iter().filter_map(|place| Some((place.name.clone(), place.version.clone()?))).collect()
+    places
+        .iter()
+        .filter_map(|place| Some((place.name.clone(), place.version.clone()?)))
+        .collect()
 }
 
 /// A node and its port on the host.
@@ -155,11 +207,27 @@ impl Maker<'_> {
     ///
     /// # Errors
     /// If no certificate can be signed for the node.
-    pub(super) fn node(&self, place: &NodePlace, mut port: u16) -> Result<impl Future<Output = Made> + Send + use<>, CreateError> {
-        let Creation { topology, images, overrides, runtime, events, stop, .. } = *self.creation;
+    pub(super) fn node(
+        &self,
+        place: &NodePlace,
+        mut port: u16,
+    ) -> Result<impl Future<Output = Made> + Send + use<>, CreateError> {
+        let Creation {
+            topology,
+            images,
+            overrides,
+            runtime,
+            events,
+            stop,
+            ..
+        } = *self.creation;
         let mut labels = self.labels_of(self.role.unwrap_or(place.role.as_str()));
         labels.insert(label::INDEX.into(), place.index.to_string());
-        let nodes: Vec<_> = topology.nodes.iter().map(|node| (node.index, node.address(self.subnet))).collect();
+        let nodes: Vec<_> = topology
+            .nodes
+            .iter()
+            .map(|node| (node.index, node.address(self.subnet)))
+            .collect();
         let address = place.address(self.subnet);
         let mut plan = NodePlan {
             name: place.name.clone(),
@@ -178,9 +246,16 @@ impl Maker<'_> {
                 ..ContainerSpec::default()
             },
             overrides: overrides.clone(),
-            files: self.authority.map(|authority| alone::files(authority, &place.name, address)).transpose()?.unwrap_or_default(),
+            files: self
+                .authority
+                .map(|authority| alone::files(authority, &place.name, address))
+                .transpose()?
+                .unwrap_or_default(),
         };
-        let other = place.version.as_ref().and_then(|version| Some((images.others.get(version)?.clone(), version.clone())));
+        let other = place
+            .version
+            .as_ref()
+            .and_then(|version| Some((images.others.get(version)?.clone(), version.clone())));
         let labels = self.labels.clone();
         let (runtime, events, stop) = (runtime.clone(), events.clone(), stop.soft.clone());
         let abort = self.creation.stop.abort.clone();
@@ -188,7 +263,9 @@ impl Maker<'_> {
             let began = Stamp::now();
             let mut tries = 0;
             let _programs = match &other {
-                Some((image, version)) => Some(skew::take(image, version, &labels, &mut plan, runtime.as_ref()).await?),
+                Some((image, version)) => {
+                    Some(skew::take(image, version, &labels, &mut plan, runtime.as_ref()).await?)
+                }
                 None => None,
             };
             loop {
@@ -201,7 +278,10 @@ impl Maker<'_> {
                 }
                 match Node::create(&plan, &runtime).await {
                     Ok(()) => break,
-                    Err(e) => port = other_port(e.into(), &mut tries, &plan.name, runtime.as_ref()).await?,
+                    Err(e) => {
+                        port =
+                            other_port(e.into(), &mut tries, &plan.name, runtime.as_ref()).await?
+                    }
                 }
             }
             let up = Stamp::now();
@@ -212,7 +292,11 @@ impl Maker<'_> {
             }
             let node = booted?;
             events.worked(Work::Boot, &plan.name, up);
-            events.publish(Event::NodeUp { node: plan.name, address, role: Some(plan.role) });
+            events.publish(Event::NodeUp {
+                node: plan.name,
+                address,
+                role: Some(plan.role),
+            });
             Ok((node, port))
         })
     }
@@ -221,13 +305,22 @@ impl Maker<'_> {
     fn labels_of(&self, role: &str) -> Labels {
         let labels = label::with_role(self.labels.clone(), role);
         let Topology { name, extras, .. } = self.creation.topology;
-        if extras.compat { label::with_kinds(labels, name, role) } else { labels }
+        if extras.compat {
+            label::with_kinds(labels, name, role)
+        } else {
+            labels
+        }
     }
 
     /// Creates an external etcd: one member without certificates, as kinder does; returns its URL.
     async fn external_etcd(&self, image: &str) -> Result<String, CreateError> {
-        let Creation { topology, runtime, .. } = *self.creation;
-        let (name, address) = (topology.external_etcd_name(), Topology::external_etcd_address(self.subnet));
+        let Creation {
+            topology, runtime, ..
+        } = *self.creation;
+        let (name, address) = (
+            topology.external_etcd_name(),
+            Topology::external_etcd_address(self.subnet),
+        );
         let url = format!("http://{address}:{}", path::CLIENT_PORT);
         let flags = [
             format!("--name={name}"),
@@ -252,7 +345,13 @@ impl Maker<'_> {
     }
 
     async fn load_balancer(&self, mut port: u16) -> Result<(LoadBalancer, u16), CreateError> {
-        let Creation { topology, images, overrides, runtime, .. } = *self.creation;
+        let Creation {
+            topology,
+            images,
+            overrides,
+            runtime,
+            ..
+        } = *self.creation;
         let name = topology.load_balancer_name();
         let address: Ipv4Addr = Topology::load_balancer_address(self.subnet);
         let mut tries = 0;
@@ -274,9 +373,16 @@ impl Maker<'_> {
 }
 
 /// If a container could not start because its port was taken, removes it and returns another port.
-async fn other_port(error: CreateError, tries: &mut usize, name: &str, runtime: &dyn Runtime) -> Result<u16, CreateError> {
+async fn other_port(
+    error: CreateError,
+    tries: &mut usize,
+    name: &str,
+    runtime: &dyn Runtime,
+) -> Result<u16, CreateError> {
     match &error {
-        CreateError::Node(NodeError::Engine(e)) | CreateError::Engine(e) if e.is(Fault::PortTaken) && *tries < PORT_TRIES => {
+        CreateError::Node(NodeError::Engine(e)) | CreateError::Engine(e)
+            if e.is(Fault::PortTaken) && *tries < PORT_TRIES =>
+        {
             *tries += 1;
             runtime.remove(name).await?;
             Ok(free_ports(1).await?[0])
@@ -292,7 +398,9 @@ pub(super) async fn free_ports(count: usize) -> std::io::Result<Vec<u16>> {
     for _ in 0..count {
         held.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?);
     }
-    held.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
+    held.iter()
+        .map(|listener| Ok(listener.local_addr()?.port()))
+        .collect()
 }
 
 #[cfg(test)]
@@ -302,6 +410,12 @@ mod tests {
     #[tokio::test]
     async fn no_port_is_given_twice() {
         let ports = free_ports(500).await.expect("there are more");
-        assert_eq!(ports.iter().collect::<std::collections::BTreeSet<_>>().len(), 500);
+        assert_eq!(
+            ports
+                .iter()
+                .collect::<std::collections::BTreeSet<_>>()
+                .len(),
+            500
+        );
     }
 }

@@ -17,26 +17,58 @@ const LIMIT: Duration = Duration::from_mins(1);
 
 /// Commands whose output is saved, by file name.
 const COMMANDS: &[(&str, &[&str])] = &[
-    ("journal.log", &["journalctl", "--no-pager", "-o", "short-precise"]),
-    ("kubelet.log", &["journalctl", "--no-pager", "-o", "short-precise", "-u", "kubelet"]),
-    ("containerd.log", &["journalctl", "--no-pager", "-o", "short-precise", "-u", "containerd"]),
+    (
+        "journal.log",
+        &["journalctl", "--no-pager", "-o", "short-precise"],
+    ),
+    (
+        "kubelet.log",
+        &[
+            "journalctl",
+            "--no-pager",
+            "-o",
+            "short-precise",
+            "-u",
+            "kubelet",
+        ],
+    ),
+    (
+        "containerd.log",
+        &[
+            "journalctl",
+            "--no-pager",
+            "-o",
+            "short-precise",
+            "-u",
+            "containerd",
+        ],
+    ),
     ("containers.txt", &["crictl", "ps", "-a"]),
     ("images.txt", &["crictl", "images"]),
 ];
 
 /// Folders that are copied.
-const FOLDERS: &[(&str, &str)] = &[("pods", "/var/log/pods"), ("manifests", "/etc/kubernetes/manifests")];
+const FOLDERS: &[(&str, &str)] = &[
+    ("pods", "/var/log/pods"),
+    ("manifests", "/etc/kubernetes/manifests"),
+];
 
 impl Cluster {
     /// Removes its secrets from texts.
     pub fn redactor(&self) -> Redactor {
-        Redactor::new([self.secrets.token.clone(), self.secrets.certificate_key.clone()])
+        Redactor::new([
+            self.secrets.token.clone(),
+            self.secrets.certificate_key.clone(),
+        ])
     }
 
     /// Writes `DIR/NODE/…` for every running node; returns what could not be read, with the reason.
     pub async fn export_logs(&self, dir: &Path) -> Vec<String> {
         let redact = self.redactor();
-        let work = self.nodes.iter().map(|node| export_node(node, dir.join(&node.name), &redact));
+        let work = self
+            .nodes
+            .iter()
+            .map(|node| export_node(node, dir.join(&node.name), &redact));
         let mut missing = join_all(work).await.concat();
         missing.extend(self.absent.iter().map(ToString::to_string));
         missing
@@ -89,12 +121,24 @@ fn unpack(tar: &[u8], dir: &Path, redact: &Redactor) -> io::Result<()> {
         }
         // the first part is the folder itself
         let inside: PathBuf = entry.path()?.components().skip(1).collect();
-        let plain = inside.components().all(|c| matches!(c, std::path::Component::Normal(_)));
-        let Some(parent) = dir.join(&inside).parent().map(Path::to_owned).filter(|_| plain) else { continue };
+        let plain = inside
+            .components()
+            .all(|c| matches!(c, std::path::Component::Normal(_)));
+        let Some(parent) = dir
+            .join(&inside)
+            .parent()
+            .map(Path::to_owned)
+            .filter(|_| plain)
+        else {
+            continue;
+        };
         fs::create_dir_all(parent)?;
         let mut bytes = Vec::new();
         entry.read_to_end(&mut bytes)?;
-        fs::write(dir.join(inside), redact.apply(&String::from_utf8_lossy(&bytes)))?;
+        fs::write(
+            dir.join(inside),
+            redact.apply(&String::from_utf8_lossy(&bytes)),
+        )?;
     }
     Ok(())
 }
@@ -110,7 +154,8 @@ mod tests {
             let mut header = tar::Header::new_gnu();
             header.set_size(6);
             header.set_mode(0o644);
-            tar.append_data(&mut header, name, &b"secret"[..]).expect("added");
+            tar.append_data(&mut header, name, &b"secret"[..])
+                .expect("added");
         }
         let mut hostile = tar::Header::new_gnu();
         hostile.set_size(1);
@@ -119,8 +164,16 @@ mod tests {
         tar.append(&hostile, &b"x"[..]).expect("added");
         let dir = tempfile::tempdir().expect("a folder");
         let to = dir.path().join("node/pods");
-        unpack(&tar.into_inner().expect("a tar"), &to, &Redactor::new(["secret".into()])).expect("unpacked");
-        assert_eq!(fs::read_to_string(to.join("a/0.log")).expect("there"), "[redacted]");
+        unpack(
+            &tar.into_inner().expect("a tar"),
+            &to,
+            &Redactor::new(["secret".into()]),
+        )
+        .expect("unpacked");
+        assert_eq!(
+            fs::read_to_string(to.join("a/0.log")).expect("there"),
+            "[redacted]"
+        );
         assert!(!dir.path().join("out").exists() && !dir.path().join("node/out").exists());
     }
 }

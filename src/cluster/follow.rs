@@ -41,7 +41,14 @@ pub struct Followed {
 impl Followed {
     /// A node that has not been looked at.
     pub fn new(role: Role, index: u8) -> Self {
-        Self { role, index, state: String::new(), node: None, why: None, trying: false }
+        Self {
+            role,
+            index,
+            state: String::new(),
+            node: None,
+            why: None,
+            trying: false,
+        }
     }
 }
 
@@ -61,24 +68,39 @@ enum ConnectError {
 impl Following {
     /// Starts without nodes.
     pub fn new(runtime: Arc<dyn Runtime>) -> Self {
-        Self { runtime, nodes: BTreeMap::new(), tries: JoinSet::new(), clock_mismatch: None }
+        Self {
+            runtime,
+            nodes: BTreeMap::new(),
+            tries: JoinSet::new(),
+            clock_mismatch: None,
+        }
     }
 
     /// Updates the nodes from the containers' labels, and tries to reach running nodes without a connection. `is_lost`: has the
     /// connection to this node ended? Returns the nodes that no longer exist.
     pub fn look(&mut self, found: &Found, is_lost: impl Fn(&str) -> bool) -> Vec<String> {
-        let gone: Vec<String> = self.nodes.keys().filter(|name| !found.nodes.iter().any(|c| c.name == **name)).cloned().collect();
+        let gone: Vec<String> = self
+            .nodes
+            .keys()
+            .filter(|name| !found.nodes.iter().any(|c| c.name == **name))
+            .cloned()
+            .collect();
         for name in &gone {
             self.nodes.remove(name);
         }
         for container in &found.nodes {
             let followed = self.nodes.entry(container.name.clone());
-            let followed = followed.or_insert_with(|| Followed::new(role_of(container), index(container)));
+            let followed =
+                followed.or_insert_with(|| Followed::new(role_of(container), index(container)));
             followed.state.clone_from(&container.state);
             let due = followed.node.is_none() || is_lost(&container.name);
             if container.state == "running" && due && !followed.trying {
                 followed.trying = true;
-                self.tries.spawn(reach(self.runtime.clone(), container.clone(), followed.node.clone()));
+                self.tries.spawn(reach(
+                    self.runtime.clone(),
+                    container.clone(),
+                    followed.node.clone(),
+                ));
             }
         }
         gone
@@ -86,7 +108,9 @@ impl Following {
 
     /// Waits for the next attempt to end; returns the node if this was its first connection.
     pub async fn reached(&mut self) -> Option<Arc<Node>> {
-        let Some(Ok(Tried { name, reached })) = self.tries.join_next().await else { return std::future::pending().await };
+        let Some(Ok(Tried { name, reached })) = self.tries.join_next().await else {
+            return std::future::pending().await;
+        };
         let followed = self.nodes.get_mut(&name)?;
         followed.trying = false;
         match reached {
@@ -98,7 +122,9 @@ impl Following {
             }
             Err(error) => {
                 followed.why = Some(error.to_string());
-                if let ConnectError::Failed(InventoryError::Node(NodeError::Clock(mismatch))) = error {
+                if let ConnectError::Failed(InventoryError::Node(NodeError::Clock(mismatch))) =
+                    error
+                {
                     self.clock_mismatch = Some(mismatch);
                 }
                 None
@@ -108,7 +134,9 @@ impl Following {
 
     /// Has each running node been reached, or at least tried?
     pub fn tried(&self) -> bool {
-        self.nodes.values().all(|followed| followed.state != "running" || followed.node.is_some() || followed.why.is_some())
+        self.nodes.values().all(|followed| {
+            followed.state != "running" || followed.node.is_some() || followed.why.is_some()
+        })
     }
 
     /// The error of a node with another clock, which no later attempt can change.
@@ -125,12 +153,19 @@ impl Following {
 /// Connects to a node, for the first time or again.
 async fn reach(runtime: Arc<dyn Runtime>, container: Container, known: Option<Arc<Node>>) -> Tried {
     let reached = match known {
-        Some(node) => node.renew(REACH).await.map(|()| None).map_err(|e| InventoryError::from(e).into()),
+        Some(node) => node
+            .renew(REACH)
+            .await
+            .map(|()| None)
+            .map_err(|e| InventoryError::from(e).into()),
         None => match node_of(&runtime, &container, REACH).await {
             Ok(Some(node)) => Ok(Some(node)),
             Ok(None) => Err(ConnectError::NoAddress),
             Err(e) => Err(e.into()),
         },
     };
-    Tried { name: container.name, reached }
+    Tried {
+        name: container.name,
+        reached,
+    }
 }

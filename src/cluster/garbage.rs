@@ -38,13 +38,20 @@ pub struct UncertainRun {
 ///
 /// # Errors
 /// If the engine cannot list the objects.
-pub async fn collect_garbage(runtime: &dyn Runtime, limit: Duration, hard: &CancellationToken) -> Result<GarbageReport, RuntimeError> {
+pub async fn collect_garbage(
+    runtime: &dyn Runtime,
+    limit: Duration,
+    hard: &CancellationToken,
+) -> Result<GarbageReport, RuntimeError> {
     let has_owner = [label::OWNER.to_owned()];
     let containers = runtime.containers(&has_owner).await?;
     let volumes = runtime.volumes(&has_owner).await?;
     let networks = runtime.networks(&has_owner).await?;
 
-    let mut objects: Vec<&label::Labels> = containers.iter().map(|container| &container.labels).collect();
+    let mut objects: Vec<&label::Labels> = containers
+        .iter()
+        .map(|container| &container.labels)
+        .collect();
     objects.extend(volumes.iter().map(|volume| &volume.labels));
     objects.extend(networks.iter().map(|network| &network.labels));
 
@@ -58,7 +65,10 @@ pub async fn collect_garbage(runtime: &dyn Runtime, limit: Duration, hard: &Canc
 
     let mut report = GarbageReport::default();
     for ((run, owner), labels) in runs {
-        let selector = [format!("{}={run}", label::RUN), format!("{}={owner}", label::OWNER)];
+        let selector = [
+            format!("{}={run}", label::RUN),
+            format!("{}={owner}", label::OWNER),
+        ];
         match owner_liveness(labels, &containers) {
             Some(Liveness::Ended) => {
                 let removal = remove(runtime, &selector, limit, hard).await;
@@ -66,8 +76,16 @@ pub async fn collect_garbage(runtime: &dyn Runtime, limit: Duration, hard: &Canc
                 report.left.extend(removal.left);
             }
             Some(Liveness::Unknown(reason)) => {
-                let cluster = labels.get(label::CLUSTER).filter(|name| !name.is_empty()).cloned();
-                report.uncertain.push(UncertainRun { run: run.clone(), cluster, labels: selector, reason });
+                let cluster = labels
+                    .get(label::CLUSTER)
+                    .filter(|name| !name.is_empty())
+                    .cloned();
+                report.uncertain.push(UncertainRun {
+                    run: run.clone(),
+                    cluster,
+                    labels: selector,
+                    reason,
+                });
             }
             Some(Liveness::Running) | None => {}
         }

@@ -17,19 +17,38 @@ impl Cluster {
     ///
     /// # Errors
     /// The first error, after all other work has ended. Nodes that were made still exist, with the run's label.
-    pub async fn grow(&self, creation: &Creation<'_>, places: &[NodePlace]) -> Result<Self, CreateError> {
+    pub async fn grow(
+        &self,
+        creation: &Creation<'_>,
+        places: &[NodePlace],
+    ) -> Result<Self, CreateError> {
         let labels = creation.labels();
         let subnet = Subnet::of(self.first().address);
-        let pod_ranges = creation.topology.pod_ranges(Some(subnet), &self.pod_ranges)?;
-        let maker = Maker { creation, labels: &labels, subnet, pod_ranges: &pod_ranges, authority: None, role: None };
+        let pod_ranges = creation
+            .topology
+            .pod_ranges(Some(subnet), &self.pod_ranges)?;
+        let maker = Maker {
+            creation,
+            labels: &labels,
+            subnet,
+            pod_ranges: &pod_ranges,
+            authority: None,
+            role: None,
+        };
         let ports = free_ports(places.len()).await?;
         let mut making = JoinSet::new();
         for (place, port) in places.iter().zip(ports) {
             making.spawn(maker.node(place, port)?);
         }
-        let made = making.join_all().await.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let made = making
+            .join_all()
+            .await
+            .into_iter()
+            .collect::<Result<Vec<_>, _>>()?;
         let mut grown = self.clone();
-        grown.nodes.extend(made.into_iter().map(|(node, _)| Arc::new(node)));
+        grown
+            .nodes
+            .extend(made.into_iter().map(|(node, _)| Arc::new(node)));
         grown.skew.extend(of_their_own(places));
         grown.nodes.sort_by_key(|node| node.index);
         grown.route_pods(&pod_ranges).await?;
@@ -41,14 +60,30 @@ impl Cluster {
     ///
     /// # Errors
     /// As [`Cluster::grow`].
-    pub async fn neighbour(&self, creation: &Creation<'_>, role: &'static str) -> Result<Self, CreateError> {
+    pub async fn neighbour(
+        &self,
+        creation: &Creation<'_>,
+        role: &'static str,
+    ) -> Result<Self, CreateError> {
         let name = format!("{}-{role}", self.name);
         let index = u8::try_from(Topology::MOST_NODES).unwrap_or(u8::MAX);
-        let place = NodePlace { name: name.clone(), role: Role::ControlPlane, index, version: None };
+        let place = NodePlace {
+            name: name.clone(),
+            role: Role::ControlPlane,
+            index,
+            version: None,
+        };
         let labels = creation.labels();
         let subnet = Subnet::of(self.first().address);
         let pod_ranges = PodSubnet::default().assign(&[index], Some(subnet), &PodRanges::new())?;
-        let maker = Maker { creation, labels: &labels, subnet, pod_ranges: &pod_ranges, authority: None, role: Some(role) };
+        let maker = Maker {
+            creation,
+            labels: &labels,
+            subnet,
+            pod_ranges: &pod_ranges,
+            authority: None,
+            role: Some(role),
+        };
         let (node, host_port) = maker.node(&place, free_ports(1).await?[0])?.await?;
         let kubernetes = node.read(path::VERSION).await?;
         Ok(Self {
@@ -81,9 +116,17 @@ impl Cluster {
     /// The cluster after these nodes have got kubeadm of this version, and kubeadm's configuration names these versions.
     #[must_use]
     pub fn upgraded(&self, nodes: &[Arc<Node>], kubernetes: &str, etcd: Option<&str>) -> Self {
-        let others = self.nodes.iter().filter(|node| !nodes.iter().any(|upgraded| upgraded.name == node.name));
+        let others = self
+            .nodes
+            .iter()
+            .filter(|node| !nodes.iter().any(|upgraded| upgraded.name == node.name));
         let own = others.map(|node| (node.name.clone(), self.kubeadm_on(&node.name).to_owned()));
         let skew = own.filter(|(_, version)| version != kubernetes).collect();
-        Self { skew, kubernetes: kubernetes.to_owned(), etcd_tag: etcd.map(etcd_tag), ..self.clone() }
+        Self {
+            skew,
+            kubernetes: kubernetes.to_owned(),
+            etcd_tag: etcd.map(etcd_tag),
+            ..self.clone()
+        }
     }
 }

@@ -41,13 +41,23 @@ impl NewControlPlane<'_> {
             () = stop.soft.cancelled() => return,
             inspection = self.collect(events) => inspection,
         };
-        events.publish(Event::Inspected { node: self.node.name.clone(), after: self.work, began, inspection });
+        events.publish(Event::Inspected {
+            node: self.node.name.clone(),
+            after: self.work,
+            began,
+            inspection,
+        });
     }
 
     async fn collect(&self, events: &Bus) -> Collected<Box<Inspection>> {
         // a fault may last until the step ends, so waiting would only delay that
-        let is_interrupted = events.state(|state| state.cluster.was_interrupted_since(Stamp::now()));
-        let retry_for = if is_interrupted { Duration::ZERO } else { RETRY_TIME };
+        let is_interrupted =
+            events.state(|state| state.cluster.was_interrupted_since(Stamp::now()));
+        let retry_for = if is_interrupted {
+            Duration::ZERO
+        } else {
+            RETRY_TIME
+        };
         let options = InspectOptions {
             host_name: self.node.name.clone(),
             address: self.node.address,
@@ -57,7 +67,9 @@ impl NewControlPlane<'_> {
             probes: self.work == Work::Join,
             retry_for,
         };
-        let CallResult::Inspected { mut inspection } = ask(self.node, Call::Inspect { options }).await? else {
+        let CallResult::Inspected { mut inspection } =
+            ask(self.node, Call::Inspect { options }).await?
+        else {
             return Err(unexpected_reply(self.node));
         };
 
@@ -76,7 +88,9 @@ impl NewControlPlane<'_> {
     ) -> BTreeMap<String, Collected<Neighbour>> {
         let mut asked = Vec::new();
         for other in self.neighbours(events).await {
-            asked.push(async move { (other.name.clone(), reach_from(other, urls, retry_for).await) });
+            asked.push(
+                async move { (other.name.clone(), reach_from(other, urls, retry_for).await) },
+            );
         }
         join_all(asked).await.into_iter().collect()
     }
@@ -89,24 +103,47 @@ impl NewControlPlane<'_> {
             if other.role != Role::ControlPlane || other.name == self.node.name {
                 continue;
             }
-            let works = if self.has_member { answering.contains(&other.name) } else { self.cluster.api_server(other).await.is_ok() };
+            let works = if self.has_member {
+                answering.contains(&other.name)
+            } else {
+                self.cluster.api_server(other).await.is_ok()
+            };
             neighbours.extend(works.then_some(other.as_ref()));
         }
         neighbours
     }
 }
 
-async fn reach_from(node: &Node, urls: &BTreeSet<AdvertisedUrl>, retry_for: Duration) -> Collected<Neighbour> {
-    match ask(node, Call::Reach { urls: urls.clone(), etcd: node.etcd(), retry_for }).await? {
+async fn reach_from(
+    node: &Node,
+    urls: &BTreeSet<AdvertisedUrl>,
+    retry_for: Duration,
+) -> Collected<Neighbour> {
+    match ask(
+        node,
+        Call::Reach {
+            urls: urls.clone(),
+            etcd: node.etcd(),
+            retry_for,
+        },
+    )
+    .await?
+    {
         CallResult::Reached { neighbour } => Ok(neighbour),
         _ => Err(unexpected_reply(node)),
     }
 }
 
 async fn ask(node: &Node, call: Call) -> Collected<CallResult> {
-    node.agent().ask(call, AGENT_TIMEOUT).await.map_err(NotCollected::because)
+    node.agent()
+        .ask(call, AGENT_TIMEOUT)
+        .await
+        .map_err(NotCollected::because)
 }
 
 fn unexpected_reply(node: &Node) -> NotCollected {
-    NotCollected(format!("the agent of {} gave an unexpected reply", node.name))
+    NotCollected(format!(
+        "the agent of {} gave an unexpected reply",
+        node.name
+    ))
 }

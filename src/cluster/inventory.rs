@@ -39,11 +39,20 @@ pub struct Found {
 
 /// Who made an object with these labels.
 fn describe_maker(labels: &label::Labels, containers: &[Container]) -> String {
-    let Some(run) = labels.get(label::RUN) else { return "not made by joinder".to_owned() };
+    let Some(run) = labels.get(label::RUN) else {
+        return "not made by joinder".to_owned();
+    };
     match owner_liveness(labels, containers) {
-        Some(Liveness::Running) => format!("run {run} of a joinder that still runs ({})", labels[label::OWNER]),
-        Some(Liveness::Ended) => format!("left behind by run {run}, whose process is gone (`joinder gc` removes it)"),
-        Some(Liveness::Unknown(why)) => format!("run {run} of a joinder that may still run ({why})"),
+        Some(Liveness::Running) => format!(
+            "run {run} of a joinder that still runs ({})",
+            labels[label::OWNER]
+        ),
+        Some(Liveness::Ended) => {
+            format!("left behind by run {run}, whose process is gone (`joinder gc` removes it)")
+        }
+        Some(Liveness::Unknown(why)) => {
+            format!("run {run} of a joinder that may still run ({why})")
+        }
         None => format!("made by run {run}"),
     }
 }
@@ -113,19 +122,36 @@ pub async fn clusters(runtime: &dyn Runtime) -> Result<Vec<Found>, RuntimeError>
 pub async fn find(runtime: &dyn Runtime, name: &str) -> Result<Found, InventoryError> {
     let all = clusters(runtime).await?;
     let others = all.iter().map(|c| c.name.clone()).collect();
-    all.into_iter().find(|c| c.name == name).ok_or_else(|| InventoryError::NoSuch { name: name.to_owned(), others })
+    all.into_iter()
+        .find(|c| c.name == name)
+        .ok_or_else(|| InventoryError::NoSuch {
+            name: name.to_owned(),
+            others,
+        })
 }
 
 /// Connects to the running nodes of an existing cluster; the others are listed in [`Cluster::absent`].
 ///
 /// # Errors
 /// [`InventoryError`].
-pub async fn attach(runtime: &Arc<dyn Runtime>, name: &str, limit: Duration) -> Result<Cluster, InventoryError> {
+pub async fn attach(
+    runtime: &Arc<dyn Runtime>,
+    name: &str,
+    limit: Duration,
+) -> Result<Cluster, InventoryError> {
     let found = find(runtime.as_ref(), name).await?;
     let (mut nodes, mut absent) = (Vec::new(), Vec::new());
     for container in &found.nodes {
-        let node = if container.state == "running" { node_of(runtime, container, limit).await? } else { None };
-        let state = if container.state == "running" { "without an address" } else { container.state.as_str() };
+        let node = if container.state == "running" {
+            node_of(runtime, container, limit).await?
+        } else {
+            None
+        };
+        let state = if container.state == "running" {
+            "without an address"
+        } else {
+            container.state.as_str()
+        };
         match node {
             Some(node) => nodes.push(Arc::new(node)),
             None => absent.push(Absent {
@@ -137,8 +163,15 @@ pub async fn attach(runtime: &Arc<dyn Runtime>, name: &str, limit: Duration) -> 
         }
     }
     if nodes.first().is_none_or(|n| !n.role.has_member()) {
-        let states: Vec<String> = found.nodes.iter().map(|n| format!("{} {}", n.name, n.state)).collect();
-        return Err(InventoryError::Down { name: name.to_owned(), states: states.join(", ") });
+        let states: Vec<String> = found
+            .nodes
+            .iter()
+            .map(|n| format!("{} {}", n.name, n.state))
+            .collect();
+        return Err(InventoryError::Down {
+            name: name.to_owned(),
+            states: states.join(", "),
+        });
     }
     let mut front = runtime.container(&nodes[0].name).await?;
     let mut load_balancer = None;
@@ -147,15 +180,29 @@ pub async fn attach(runtime: &Arc<dyn Runtime>, name: &str, limit: Duration) -> 
         if whole.address.is_some() {
             front = whole;
         }
-        load_balancer = Some(Arc::new(LoadBalancer::existing(container.name, runtime.clone())));
+        load_balancer = Some(Arc::new(LoadBalancer::existing(
+            container.name,
+            runtime.clone(),
+        )));
     }
-    let endpoint = format!("{}:{}", front.address.unwrap_or(nodes[0].address), path::API_PORT);
+    let endpoint = format!(
+        "{}:{}",
+        front.address.unwrap_or(nodes[0].address),
+        path::API_PORT
+    );
     let kubernetes = match nodes[0].role {
         Role::Etcd => String::new(),
-        _ => String::from_utf8_lossy(&nodes[0].read(path::VERSION).await.unwrap_or_default()).trim().to_owned(),
+        _ => String::from_utf8_lossy(&nodes[0].read(path::VERSION).await.unwrap_or_default())
+            .trim()
+            .to_owned(),
     };
     let image = runtime.image(&found.nodes[0].image).await?;
-    let etcd_tag = image.and_then(|image| image.labels.get(label::ETCD).map(|version| etcd_tag(version)));
+    let etcd_tag = image.and_then(|image| {
+        image
+            .labels
+            .get(label::ETCD)
+            .map(|version| etcd_tag(version))
+    });
     let mut external_etcd = None;
     if let Some(container) = &found.external_etcd {
         let address = runtime.container(&container.name).await?.address;
@@ -187,41 +234,89 @@ pub async fn attach(runtime: &Arc<dyn Runtime>, name: &str, limit: Duration) -> 
 /// [`CreateError::Taken`] with who made it.
 pub async fn refuse_taken(topology: &Topology, runtime: &dyn Runtime) -> Result<(), CreateError> {
     let name = topology.name.as_str();
-    let containers = runtime.containers(&[format!("{}={name}", label::CLUSTER)]).await?;
+    let containers = runtime
+        .containers(&[format!("{}={name}", label::CLUSTER)])
+        .await?;
     if let Some(container) = containers.first() {
         let owner = describe_maker(&container.labels, &containers);
         let help = format!("choose another --name, or `joinder delete cluster --name {name}`");
-        return Err(CreateError::Taken(format!("cluster {name:?} already exists, {owner}: {help}")));
+        return Err(CreateError::Taken(format!(
+            "cluster {name:?} already exists, {owner}: {help}"
+        )));
     }
-    if let Some(network) = runtime.networks(&[]).await?.into_iter().find(|n| n.name == name) {
+    if let Some(network) = runtime
+        .networks(&[])
+        .await?
+        .into_iter()
+        .find(|n| n.name == name)
+    {
         let owner = describe_maker(&network.labels, &containers);
-        return Err(CreateError::Taken(format!("a network {name:?} already exists, {owner}: choose another --name")));
+        return Err(CreateError::Taken(format!(
+            "a network {name:?} already exists, {owner}: choose another --name"
+        )));
     }
     let balancer = topology.load_balancer_name();
-    let etcd = topology.extras.external_etcd.as_ref().map(|_| topology.external_etcd_name());
+    let etcd = topology
+        .extras
+        .external_etcd
+        .as_ref()
+        .map(|_| topology.external_etcd_name());
     let ours = |name: &str| {
-        etcd.as_deref() == Some(name) || topology.nodes.iter().any(|n| n.name == name) || (topology.load_balancer && balancer == name)
+        etcd.as_deref() == Some(name)
+            || topology.nodes.iter().any(|n| n.name == name)
+            || (topology.load_balancer && balancer == name)
     };
-    if let Some(Container { name, image, .. }) = runtime.containers(&[]).await?.into_iter().find(|c| ours(&c.name)) {
+    if let Some(Container { name, image, .. }) = runtime
+        .containers(&[])
+        .await?
+        .into_iter()
+        .find(|c| ours(&c.name))
+    {
         let help = "choose another --name, or remove it";
-        return Err(CreateError::Taken(format!("container {name} already exists, made from {image} and not by joinder: {help}")));
+        return Err(CreateError::Taken(format!(
+            "container {name} already exists, made from {image} and not by joinder: {help}"
+        )));
     }
     Ok(())
 }
 
 /// Connects to a running node container; `None` if it has no address, or no longer has one.
-pub(super) async fn node_of(runtime: &Arc<dyn Runtime>, container: &Container, limit: Duration) -> Result<Option<Node>, InventoryError> {
+pub(super) async fn node_of(
+    runtime: &Arc<dyn Runtime>,
+    container: &Container,
+    limit: Duration,
+) -> Result<Option<Node>, InventoryError> {
     let role = role_of(container);
     let whole = runtime.container(&container.name).await?;
-    let Some(address) = whole.address else { return Ok(None) };
-    Ok(Some(Node::attach(whole.name.clone(), role, index(&whole), address, runtime, limit).await?))
+    let Some(address) = whole.address else {
+        return Ok(None);
+    };
+    Ok(Some(
+        Node::attach(
+            whole.name.clone(),
+            role,
+            index(&whole),
+            address,
+            runtime,
+            limit,
+        )
+        .await?,
+    ))
 }
 
 /// The role in its label; default: control plane.
 pub(super) fn role_of(container: &Container) -> Role {
-    container.labels.get(label::ROLE).and_then(|role| Role::of(role)).unwrap_or(Role::ControlPlane)
+    container
+        .labels
+        .get(label::ROLE)
+        .and_then(|role| Role::of(role))
+        .unwrap_or(Role::ControlPlane)
 }
 
 pub(super) fn index(container: &Container) -> u8 {
-    container.labels.get(label::INDEX).and_then(|i| i.parse().ok()).unwrap_or(u8::MAX)
+    container
+        .labels
+        .get(label::INDEX)
+        .and_then(|i| i.parse().ok())
+        .unwrap_or(u8::MAX)
 }

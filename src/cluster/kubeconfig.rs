@@ -53,7 +53,11 @@ impl Cluster {
         };
         let text = String::from_utf8_lossy(&bytes).into_owned();
         let outside = format!("https://127.0.0.1:{}", self.host_port);
-        Ok(if internal { text } else { text.replace(&format!("https://{}", self.endpoint), &outside) })
+        Ok(if internal {
+            text
+        } else {
+            text.replace(&format!("https://{}", self.endpoint), &outside)
+        })
     }
 
     /// Writes the kubeconfig of the cluster that `run` made to `file`, for its owner only.
@@ -62,7 +66,10 @@ impl Cluster {
     /// [`KubeconfigError`].
     pub async fn keep_kubeconfig(&self, run: &str, file: &Path) -> Result<(), KubeconfigError> {
         let text = format!("{}\n{}", mark(run), self.kubeconfig(false).await?);
-        write_atomic(file, text.as_bytes(), 0o600).map_err(|source| KubeconfigError::Write { path: file.to_owned(), source })
+        write_atomic(file, text.as_bytes(), 0o600).map_err(|source| KubeconfigError::Write {
+            path: file.to_owned(),
+            source,
+        })
     }
 }
 
@@ -81,7 +88,10 @@ pub(super) struct KeptFile {
 impl KeptFile {
     /// The one that the labels name.
     pub(super) fn of(labels: &Labels) -> Option<Self> {
-        Some(Self { path: labels.get(KUBECONFIG)?.into(), run: labels.get(RUN)?.clone() })
+        Some(Self {
+            path: labels.get(KUBECONFIG)?.into(),
+            run: labels.get(RUN)?.clone(),
+        })
     }
 
     /// `file PATH`.
@@ -92,12 +102,20 @@ impl KeptFile {
     /// Removes it; `false` if there is no file that this run wrote.
     pub(super) fn remove(&self) -> io::Result<bool> {
         let file = match fs::File::open(&self.path) {
-            Err(e) if matches!(e.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => return Ok(false),
+            Err(e)
+                if matches!(
+                    e.kind(),
+                    io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+                ) =>
+            {
+                return Ok(false);
+            }
             file => file?,
         };
         let mut first = String::new();
         // a file that is not text is not ours either
-        let ours = BufReader::new(file).read_line(&mut first).is_ok() && first.trim_end() == mark(&self.run);
+        let ours = BufReader::new(file).read_line(&mut first).is_ok()
+            && first.trim_end() == mark(&self.run);
         if ours {
             fs::remove_file(&self.path)?;
         }
@@ -113,12 +131,20 @@ mod tests {
     fn only_the_file_that_the_run_wrote_is_removed() {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("kubeconfig");
-        let labels = |run: &str| Labels::from([(RUN.to_owned(), run.to_owned()), (KUBECONFIG.to_owned(), path.display().to_string())]);
+        let labels = |run: &str| {
+            Labels::from([
+                (RUN.to_owned(), run.to_owned()),
+                (KUBECONFIG.to_owned(), path.display().to_string()),
+            ])
+        };
         let file = KeptFile::of(&labels("r1")).expect("told");
         assert!(!file.remove().expect("nothing there"));
-        for (text, goes) in
-            [("apiVersion: v1\n", false), ("", false), (&format!("{}\nx", mark("r2")), false), (&format!("{}\nx", mark("r1")), true)]
-        {
+        for (text, goes) in [
+            ("apiVersion: v1\n", false),
+            ("", false),
+            (&format!("{}\nx", mark("r2")), false),
+            (&format!("{}\nx", mark("r1")), true),
+        ] {
             fs::write(&path, text).expect("written");
             assert_eq!(file.remove().expect("looked at"), goes, "{text}");
             assert_eq!(path.exists(), !goes, "{text}");

@@ -26,12 +26,31 @@ pub(super) struct LoadBalancer {
 
 impl LoadBalancer {
     /// Creates and starts it, without backends.
-    pub(super) async fn create(mut spec: ContainerSpec, overrides: &Overrides, runtime: &Arc<dyn Runtime>) -> Result<Self, RuntimeError> {
-        let this = Self { name: spec.name.clone(), runtime: runtime.clone(), backends: Mutex::new(Some(BTreeMap::new())) };
-        spec.entrypoint = [agent::PATH, agent::COMMAND, "--balance", &API_PORT.to_string()].map(str::to_owned).into();
+    pub(super) async fn create(
+        mut spec: ContainerSpec,
+        overrides: &Overrides,
+        runtime: &Arc<dyn Runtime>,
+    ) -> Result<Self, RuntimeError> {
+        let this = Self {
+            name: spec.name.clone(),
+            runtime: runtime.clone(),
+            backends: Mutex::new(Some(BTreeMap::new())),
+        };
+        spec.entrypoint = [
+            agent::PATH,
+            agent::COMMAND,
+            "--balance",
+            &API_PORT.to_string(),
+        ]
+        .map(str::to_owned)
+        .into();
         spec.stop_signal = Some("SIGTERM".into());
         runtime.create(&spec).await?;
-        let backends = (BACKENDS.to_owned(), 0o644, list(&BTreeMap::new()).into_bytes());
+        let backends = (
+            BACKENDS.to_owned(),
+            0o644,
+            list(&BTreeMap::new()).into_bytes(),
+        );
         this.put(archive_with_agent(overrides, &[backends])).await?;
         runtime.start(&spec.name).await?;
         Ok(this)
@@ -39,19 +58,27 @@ impl LoadBalancer {
 
     /// An existing one.
     pub(super) fn existing(name: String, runtime: Arc<dyn Runtime>) -> Self {
-        Self { name, runtime, backends: Mutex::new(None) }
+        Self {
+            name,
+            runtime,
+            backends: Mutex::new(None),
+        }
     }
 
     /// The nodes that it forwards to.
     pub(super) async fn backends(&self) -> Result<BTreeMap<String, Ipv4Addr>, RuntimeError> {
         let mut tar = Vec::new();
         self.runtime.get(&self.name, BACKENDS, &mut tar).await?;
-        let text = api::only_file(&tar).map_err(|e| self.failed("read the backends of", e.to_string()))?;
+        let text =
+            api::only_file(&tar).map_err(|e| self.failed("read the backends of", e.to_string()))?;
         Ok(parse(&String::from_utf8_lossy(&text)))
     }
 
     /// Changes the backends; open connections stay. A change that could not be written is not remembered, so that it can be tried again.
-    pub(super) async fn change(&self, change: impl Fn(&mut BTreeMap<String, Ipv4Addr>)) -> Result<(), RuntimeError> {
+    pub(super) async fn change(
+        &self,
+        change: impl Fn(&mut BTreeMap<String, Ipv4Addr>),
+    ) -> Result<(), RuntimeError> {
         let mut known = self.backends.lock().await;
         for _ in 0..TRIES {
             let before = match &*known {
@@ -63,14 +90,18 @@ impl LoadBalancer {
             if changed == before {
                 return Ok(());
             }
-            self.put(Tar::of_file(BACKENDS, 0o644, list(&changed).as_bytes())).await?;
+            self.put(Tar::of_file(BACKENDS, 0o644, list(&changed).as_bytes()))
+                .await?;
             if known.is_some() {
                 *known = Some(changed);
                 return Ok(());
             }
             // another process may have overwritten this change with what it had read before: check it
         }
-        Err(self.failed("write the backends of", "another process keeps changing them".into()))
+        Err(self.failed(
+            "write the backends of",
+            "another process keeps changing them".into(),
+        ))
     }
 
     async fn put(&self, files: std::io::Result<Tar>) -> Result<(), RuntimeError> {
@@ -79,13 +110,22 @@ impl LoadBalancer {
     }
 
     fn failed(&self, op: &'static str, said: String) -> RuntimeError {
-        RuntimeError { op, target: self.name.clone(), said, fault: Fault::Other }
+        RuntimeError {
+            op,
+            target: self.name.clone(),
+            said,
+            fault: Fault::Other,
+        }
     }
 }
 
 fn list(backends: &BTreeMap<String, Ipv4Addr>) -> String {
-    let lines = backends.iter().map(|(node, address)| format!("{address}:{API_PORT} {node}\n"));
-    std::iter::once("# API servers that get connections; joinder writes this file\n".to_owned()).chain(lines).collect()
+    let lines = backends
+        .iter()
+        .map(|(node, address)| format!("{address}:{API_PORT} {node}\n"));
+    std::iter::once("# API servers that get connections; joinder writes this file\n".to_owned())
+        .chain(lines)
+        .collect()
 }
 
 /// Parses the output of [`list`].
@@ -103,9 +143,15 @@ mod tests {
 
     #[test]
     fn the_file_of_backends_can_be_read_back() {
-        let backends = BTreeMap::from([("b".into(), Ipv4Addr::new(10, 0, 0, 2)), ("a".into(), Ipv4Addr::new(10, 0, 0, 1))]);
+        let backends = BTreeMap::from([
+            ("b".into(), Ipv4Addr::new(10, 0, 0, 2)),
+            ("a".into(), Ipv4Addr::new(10, 0, 0, 1)),
+        ]);
         let text = list(&backends);
-        assert!(text.starts_with("# ") && text.ends_with("\n10.0.0.1:6443 a\n10.0.0.2:6443 b\n"), "{text}");
+        assert!(
+            text.starts_with("# ") && text.ends_with("\n10.0.0.1:6443 a\n10.0.0.2:6443 b\n"),
+            "{text}"
+        );
         assert_eq!(parse(&text), backends);
     }
 }

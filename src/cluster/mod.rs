@@ -49,4 +49,6 @@ pub use remove::{Gone, remove, remove_node};
 pub(crate) use running::etcd_tag;
 pub use running::{Absent, Cluster, CreateError, Secrets, Start};
 pub use select::{SelectError, only, select};
-pub use topology::{DEFAULT_NAME, EtcdAlone, Extras, Images, NodePlace, Settings, Topology, TopologyError};
+pub use topology::{
+    DEFAULT_NAME, EtcdAlone, Extras, Images, NodePlace, Settings, Topology, TopologyError,
+};

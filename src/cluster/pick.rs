@@ -28,14 +28,50 @@ mod tests {
     fn numbers_count_within_a_role_and_only_whole_ones_match() {
         let (control_plane, worker) = (Role::ControlPlane, Role::Worker);
         for (pick, name, role, first, meant) in [
-            (Pick::ControlPlane(1), "a-control-plane-1", control_plane, true, Some(true)),
-            (Pick::ControlPlane(1), "a-control-plane-11", control_plane, false, Some(false)),
-            (Pick::Worker(1), "a-control-plane-1", control_plane, true, Some(false)),
+            (
+                Pick::ControlPlane(1),
+                "a-control-plane-1",
+                control_plane,
+                true,
+                Some(true),
+            ),
+            (
+                Pick::ControlPlane(1),
+                "a-control-plane-11",
+                control_plane,
+                false,
+                Some(false),
+            ),
+            (
+                Pick::Worker(1),
+                "a-control-plane-1",
+                control_plane,
+                true,
+                Some(false),
+            ),
             (Pick::Worker(2), "a-worker-2", worker, false, Some(true)),
-            (Pick::Secondaries, "a-control-plane-1", control_plane, true, Some(false)),
-            (Pick::Secondaries, "a-control-plane-2", control_plane, false, Some(true)),
+            (
+                Pick::Secondaries,
+                "a-control-plane-1",
+                control_plane,
+                true,
+                Some(false),
+            ),
+            (
+                Pick::Secondaries,
+                "a-control-plane-2",
+                control_plane,
+                false,
+                Some(true),
+            ),
             (Pick::Etcd(2), "a-etcd-2", Role::Etcd, false, Some(true)),
-            (Pick::ControlPlanes, "a-etcd-2", Role::Etcd, false, Some(false)),
+            (
+                Pick::ControlPlanes,
+                "a-etcd-2",
+                Role::Etcd,
+                false,
+                Some(false),
+            ),
             (Pick::Secondaries, "a-etcd-2", Role::Etcd, false, Some(true)),
             (Pick::Leader, "a-control-plane-1", control_plane, true, None),
         ] {

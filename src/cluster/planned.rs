@@ -18,22 +18,37 @@ impl Topology {
 
     /// All nodes, by role and number.
     pub(crate) fn numbered(&self) -> BTreeSet<(Role, u8)> {
-        self.nodes.iter().map(|node| (node.role, node.number())).collect()
+        self.nodes
+            .iter()
+            .map(|node| (node.role, node.number()))
+            .collect()
     }
 
     /// The selectors of all nodes, for help texts.
     pub(crate) fn words(&self) -> String {
-        self.numbered().into_iter().map(short).collect::<Vec<_>>().join(", ")
+        self.numbered()
+            .into_iter()
+            .map(short)
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 
     /// The nodes that a selector selects.
     pub(crate) fn selected(&self, selector: &Selector) -> Meant {
         let selects = |node: &&NodePlace| {
             let first = node.number() == 1 && node.role.has_member();
-            selector.0.iter().any(|pick| means(pick, &node.name, node.role, first) == Some(true))
+            selector
+                .0
+                .iter()
+                .any(|pick| means(pick, &node.name, node.role, first) == Some(true))
         };
         Meant {
-            nodes: self.nodes.iter().filter(selects).map(|node| (node.role, node.number())).collect(),
+            nodes: self
+                .nodes
+                .iter()
+                .filter(selects)
+                .map(|node| (node.role, node.number()))
+                .collect(),
             unknown: selector.0.iter().any(Pick::depends_on_etcd),
         }
     }
@@ -49,7 +64,10 @@ pub(crate) struct Meant {
 
 impl Meant {
     pub(crate) fn workers(&self) -> usize {
-        self.nodes.iter().filter(|(role, _)| *role == Role::Worker).count()
+        self.nodes
+            .iter()
+            .filter(|(role, _)| *role == Role::Worker)
+            .count()
     }
 }
 
@@ -72,12 +90,22 @@ pub(crate) fn short((role, n): (Role, u8)) -> String {
 }
 
 /// The nodes that a selector selects. Reports each word that selects no node.
-pub(crate) fn look_up(selector: &Selector, nodes: &Topology, empty: Empty, path: &Path, findings: &mut Findings<'_>) -> Meant {
+pub(crate) fn look_up(
+    selector: &Selector,
+    nodes: &Topology,
+    empty: Empty,
+    path: &Path,
+    findings: &mut Findings<'_>,
+) -> Meant {
     if empty != Empty::Allowed(true) {
         if selector.0.is_empty() {
             findings.wrong(path, "an empty list selects no node");
         }
-        let allow = if empty == Empty::Never { "" } else { "; set `allowEmpty: true` if selecting no node is fine" };
+        let allow = if empty == Empty::Never {
+            ""
+        } else {
+            "; set `allowEmpty: true` if selecting no node is fine"
+        };
         for pick in &selector.0 {
             if nodes.selected(&Selector(vec![pick.clone()])) == Meant::default() {
                 let help = format!("the cluster has {} at this point{allow}", nodes.words());

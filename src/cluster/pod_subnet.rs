@@ -56,7 +56,9 @@ pub enum PodSubnetError {
         given: String,
     },
     /// All of its subnets are IPv6.
-    #[error("networking.{key}: {given} has no IPv4 subnet, and joinder's nodes have only IPv4; add one")]
+    #[error(
+        "networking.{key}: {given} has no IPv4 subnet, and joinder's nodes have only IPv4; add one"
+    )]
     NoIpv4 {
         /// `podSubnet` or `serviceSubnet`.
         key: &'static str,
@@ -64,7 +66,9 @@ pub enum PodSubnetError {
         given: String,
     },
     /// It holds addresses that cannot be routed.
-    #[error("networking.podSubnet: {pods} overlaps with {reserved}, which cannot be routed; use a private subnet such as 10.244.0.0/16")]
+    #[error(
+        "networking.podSubnet: {pods} overlaps with {reserved}, which cannot be routed; use a private subnet such as 10.244.0.0/16"
+    )]
     Unroutable {
         /// The pods' subnet.
         pods: Ipv4Net,
@@ -72,7 +76,9 @@ pub enum PodSubnetError {
         reserved: Ipv4Net,
     },
     /// The size of a node's range is no number, or leaves no address for a pod.
-    #[error("node-cidr-mask-size: {0} is not a prefix length from 1 to {MAX_NODE_PREFIX}; the default is 24")]
+    #[error(
+        "node-cidr-mask-size: {0} is not a prefix length from 1 to {MAX_NODE_PREFIX}; the default is 24"
+    )]
     BadNodePrefix(String),
     /// kubeadm refuses a subnet with that many ranges.
     #[error(
@@ -94,7 +100,9 @@ pub enum PodSubnetError {
         nodes: usize,
     },
     /// There would be enough ranges, but they overlap with other addresses of the cluster.
-    #[error("networking.podSubnet: {pods} overlaps with {owner} {other}, and too little of it is left for the nodes; change one of them")]
+    #[error(
+        "networking.podSubnet: {pods} overlaps with {owner} {other}, and too little of it is left for the nodes; change one of them"
+    )]
     Overlap {
         /// The pods' subnet.
         pods: Ipv4Net,
@@ -113,12 +121,26 @@ impl PodSubnet {
     ///
     /// # Errors
     /// If the subnet is unusable, or has too few ranges.
-    pub fn assign(&self, indexes: &[u8], network: Option<Subnet>, existing: &PodRanges) -> Result<PodRanges, PodSubnetError> {
+    pub fn assign(
+        &self,
+        indexes: &[u8],
+        network: Option<Subnet>,
+        existing: &PodRanges,
+    ) -> Result<PodRanges, PodSubnetError> {
         self.check()?;
 
-        let all: Vec<Ipv4Net> = self.pods.subnets(self.node_prefix).into_iter().flatten().collect();
+        let all: Vec<Ipv4Net> = self
+            .pods
+            .subnets(self.node_prefix)
+            .into_iter()
+            .flatten()
+            .collect();
         if all.len() < indexes.len() {
-            return Err(PodSubnetError::TooSmall { subnet: *self, ranges: all.len(), nodes: indexes.len() });
+            return Err(PodSubnetError::TooSmall {
+                subnet: *self,
+                ranges: all.len(),
+                nodes: indexes.len(),
+            });
         }
 
         let mut assigned = existing.clone();
@@ -128,15 +150,24 @@ impl PodSubnet {
                 continue;
             }
             let mut candidates = all.iter().cycle().skip(usize::from(*index)).take(all.len());
-            let free = candidates.find(|range| self.overlap(**range, network).is_none() && !assigned.values().any(|used| used == *range));
+            let free = candidates.find(|range| {
+                self.overlap(**range, network).is_none()
+                    && !assigned.values().any(|used| used == *range)
+            });
             assigned.insert(*index, *free.ok_or_else(|| self.overlap_error(network))?);
         }
         Ok(assigned)
     }
 
     fn check(&self) -> Result<(), PodSubnetError> {
-        if let Some(reserved) = UNROUTABLE.into_iter().find(|reserved| overlaps(*reserved, self.pods)) {
-            return Err(PodSubnetError::Unroutable { pods: self.pods, reserved });
+        if let Some(reserved) = UNROUTABLE
+            .into_iter()
+            .find(|reserved| overlaps(*reserved, self.pods))
+        {
+            return Err(PodSubnetError::Unroutable {
+                pods: self.pods,
+                reserved,
+            });
         }
         if !(1..=MAX_NODE_PREFIX).contains(&self.node_prefix) {
             return Err(PodSubnetError::BadNodePrefix(self.node_prefix.to_string()));
@@ -149,13 +180,27 @@ impl PodSubnet {
 
     /// The other subnet of the cluster that overlaps with this range, and what it is for.
     fn overlap(&self, range: Ipv4Net, network: Option<Subnet>) -> Option<(&'static str, Ipv4Net)> {
-        let nodes = network.map(|network| ("the nodes' network", Ipv4Net::new_assert(network.host(0), 24)));
-        [("serviceSubnet", self.services)].into_iter().chain(nodes).find(|(_, other)| overlaps(*other, range))
+        let nodes = network.map(|network| {
+            (
+                "the nodes' network",
+                Ipv4Net::new_assert(network.host(0), 24),
+            )
+        });
+        [("serviceSubnet", self.services)]
+            .into_iter()
+            .chain(nodes)
+            .find(|(_, other)| overlaps(*other, range))
     }
 
     fn overlap_error(&self, network: Option<Subnet>) -> PodSubnetError {
-        let (owner, other) = self.overlap(self.pods, network).unwrap_or(("serviceSubnet", self.services));
-        PodSubnetError::Overlap { pods: self.pods, owner, other }
+        let (owner, other) = self
+            .overlap(self.pods, network)
+            .unwrap_or(("serviceSubnet", self.services));
+        PodSubnetError::Overlap {
+            pods: self.pods,
+            owner,
+            other,
+        }
     }
 }
 
@@ -170,24 +215,58 @@ mod tests {
     const NETWORK: Option<Subnet> = Some(Subnet([10, 213, 1]));
 
     fn subnet(pods: &str, node_prefix: u8) -> PodSubnet {
-        PodSubnet { pods: pods.parse().expect("a subnet"), node_prefix, ..PodSubnet::default() }
+        PodSubnet {
+            pods: pods.parse().expect("a subnet"),
+            node_prefix,
+            ..PodSubnet::default()
+        }
     }
 
     fn describe(ranges: &PodRanges) -> String {
-        ranges.values().map(ToString::to_string).collect::<Vec<_>>().join(" ")
+        ranges
+            .values()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     #[test]
     fn each_node_gets_a_range_that_nothing_else_uses() {
         for (pods, node_prefix, expected) in [
-            ("10.244.0.0/16", 24, "10.244.1.0/24 10.244.2.0/24 10.244.3.0/24 10.244.4.0/24"),
-            ("172.29.4.0/22", 24, "172.29.5.0/24 172.29.6.0/24 172.29.7.0/24 172.29.4.0/24"),
-            ("192.168.7.0/24", 26, "192.168.7.64/26 192.168.7.128/26 192.168.7.192/26 192.168.7.0/26"),
-            ("10.0.0.0/8", 24, "10.0.1.0/24 10.0.2.0/24 10.0.3.0/24 10.0.4.0/24"),
-            ("10.96.0.0/11", 24, "10.112.0.0/24 10.112.1.0/24 10.112.2.0/24 10.112.3.0/24"),
-            ("10.213.0.0/16", 24, "10.213.2.0/24 10.213.3.0/24 10.213.4.0/24 10.213.5.0/24"),
+            (
+                "10.244.0.0/16",
+                24,
+                "10.244.1.0/24 10.244.2.0/24 10.244.3.0/24 10.244.4.0/24",
+            ),
+            (
+                "172.29.4.0/22",
+                24,
+                "172.29.5.0/24 172.29.6.0/24 172.29.7.0/24 172.29.4.0/24",
+            ),
+            (
+                "192.168.7.0/24",
+                26,
+                "192.168.7.64/26 192.168.7.128/26 192.168.7.192/26 192.168.7.0/26",
+            ),
+            (
+                "10.0.0.0/8",
+                24,
+                "10.0.1.0/24 10.0.2.0/24 10.0.3.0/24 10.0.4.0/24",
+            ),
+            (
+                "10.96.0.0/11",
+                24,
+                "10.112.0.0/24 10.112.1.0/24 10.112.2.0/24 10.112.3.0/24",
+            ),
+            (
+                "10.213.0.0/16",
+                24,
+                "10.213.2.0/24 10.213.3.0/24 10.213.4.0/24 10.213.5.0/24",
+            ),
         ] {
-            let ranges = subnet(pods, node_prefix).assign(&[1, 2, 3, 4], NETWORK, &PodRanges::new()).expect(pods);
+            let ranges = subnet(pods, node_prefix)
+                .assign(&[1, 2, 3, 4], NETWORK, &PodRanges::new())
+                .expect(pods);
             assert_eq!(describe(&ranges), expected);
         }
     }
@@ -195,7 +274,9 @@ mod tests {
     #[test]
     fn nodes_keep_their_ranges_and_a_new_one_gets_that_of_a_removed_one() {
         let subnet = subnet("172.29.0.0/23", 24);
-        let before = subnet.assign(&[1, 2], NETWORK, &PodRanges::new()).expect("two fit");
+        let before = subnet
+            .assign(&[1, 2], NETWORK, &PodRanges::new())
+            .expect("two fit");
 
         let after = subnet.assign(&[1, 3], NETWORK, &before).expect("two fit");
 
@@ -205,16 +286,35 @@ mod tests {
     #[test]
     fn an_unusable_subnet_is_refused_with_the_reason() {
         for (pods, node_prefix, expected) in [
-            ("172.29.0.0/23", 24, "too small: each node needs a /24 of it, and it has 2 for 3"),
+            (
+                "172.29.0.0/23",
+                24,
+                "too small: each node needs a /24 of it, and it has 2 for 3",
+            ),
             ("172.29.0.0/25", 24, "it has 0 for 3"),
-            ("10.100.0.0/16", 24, "overlaps with serviceSubnet 10.96.0.0/12"),
-            ("10.213.1.0/24", 26, "overlaps with the nodes' network 10.213.1.0/24"),
+            (
+                "10.100.0.0/16",
+                24,
+                "overlaps with serviceSubnet 10.96.0.0/12",
+            ),
+            (
+                "10.213.1.0/24",
+                26,
+                "overlaps with the nodes' network 10.213.1.0/24",
+            ),
             ("127.1.0.0/16", 24, "127.0.0.0/8, which cannot be routed"),
             ("0.0.0.0/0", 24, "cannot be routed"),
             ("10.0.0.0/8", 26, "use a subnet of /10 or smaller"),
-            ("172.29.0.0/16", 31, "31 is not a prefix length from 1 to 30"),
+            (
+                "172.29.0.0/16",
+                31,
+                "31 is not a prefix length from 1 to 30",
+            ),
         ] {
-            let error = subnet(pods, node_prefix).assign(&[1, 2, 3], NETWORK, &PodRanges::new()).expect_err(pods).to_string();
+            let error = subnet(pods, node_prefix)
+                .assign(&[1, 2, 3], NETWORK, &PodRanges::new())
+                .expect_err(pods)
+                .to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

@@ -36,7 +36,12 @@ pub struct Gone {
 
 /// Removes containers (with their volumes), volumes and networks that have all these labels. Tries until two rounds in a row find
 /// nothing, or until `limit` passes. When `hard` fires, it only lists what is left.
-pub async fn remove(runtime: &dyn Runtime, labels: &[String], limit: Duration, hard: &CancellationToken) -> Gone {
+pub async fn remove(
+    runtime: &dyn Runtime,
+    labels: &[String],
+    limit: Duration,
+    hard: &CancellationToken,
+) -> Gone {
     let end = Instant::now() + extended(limit);
     let mut removed = Vec::new();
     let mut kept = BTreeSet::new();
@@ -50,8 +55,16 @@ pub async fn remove(runtime: &dyn Runtime, labels: &[String], limit: Duration, h
         };
         let now = Instant::now();
         let clean = found == 0 && left.is_empty();
-        clean_since = if clean { clean_since.or(Some(now)) } else { None };
-        let settle = if runtime.has_open_calls() { SETTLE } else { PAUSE };
+        clean_since = if clean {
+            clean_since.or(Some(now))
+        } else {
+            None
+        };
+        let settle = if runtime.has_open_calls() {
+            SETTLE
+        } else {
+            PAUSE
+        };
         if clean_since.is_some_and(|since| now - since >= settle) || now >= end {
             break left;
         }
@@ -72,7 +85,13 @@ pub async fn remove(runtime: &dyn Runtime, labels: &[String], limit: Duration, h
     }
     removed.sort();
     removed.dedup();
-    Gone { removed, left: left.into_iter().map(|(what, why)| format!("{what}: {why}")).collect() }
+    Gone {
+        removed,
+        left: left
+            .into_iter()
+            .map(|(what, why)| format!("{what}: {why}"))
+            .collect(),
+    }
 }
 
 /// One round; returns how many objects were found.
@@ -90,12 +109,30 @@ async fn sweep(
     for c in &list {
         unfreeze(Path::new(ROOT), &c.id);
     }
-    outcomes.extend(join_all(list.iter().map(async |c| (container(c), tried(runtime.remove(&c.name)).await))).await);
+    outcomes.extend(
+        join_all(
+            list.iter()
+                .map(async |c| (container(c), tried(runtime.remove(&c.name)).await)),
+        )
+        .await,
+    );
     let list = listed("volumes", runtime.volumes(labels), &mut outcomes).await;
-    outcomes.extend(join_all(list.iter().map(async |v| (volume(v), tried(runtime.remove_volume(&v.name)).await))).await);
+    outcomes.extend(
+        join_all(
+            list.iter()
+                .map(async |v| (volume(v), tried(runtime.remove_volume(&v.name)).await)),
+        )
+        .await,
+    );
     let list = listed("networks", runtime.networks(labels), &mut outcomes).await;
     kept.extend(list.iter().filter_map(|n| KeptFile::of(&n.labels)));
-    outcomes.extend(join_all(list.iter().map(async |n| (network(n), tried(runtime.remove_network(&n.name)).await))).await);
+    outcomes.extend(
+        join_all(
+            list.iter()
+                .map(async |n| (network(n), tried(runtime.remove_network(&n.name)).await)),
+        )
+        .await,
+    );
     let found = outcomes.len();
     for (what, outcome) in outcomes {
         match outcome {
@@ -109,7 +146,11 @@ async fn sweep(
 type Outcomes = Vec<(String, Result<(), String>)>;
 
 /// The objects that the engine lists. If it does not, that is an outcome.
-async fn listed<T>(what: &str, list: impl Future<Output = Result<Vec<T>, RuntimeError>>, outcomes: &mut Outcomes) -> Vec<T> {
+async fn listed<T>(
+    what: &str,
+    list: impl Future<Output = Result<Vec<T>, RuntimeError>>,
+    outcomes: &mut Outcomes,
+) -> Vec<T> {
     tried(list).await.unwrap_or_else(|why| {
         outcomes.push((format!("list of {what}"), Err(why)));
         Vec::new()
@@ -142,12 +183,28 @@ async fn tried<T>(call: impl Future<Output = Result<T, RuntimeError>>) -> Result
 /// Lists what exists, when there is no time to remove it.
 async fn last_look(runtime: &dyn Runtime, labels: &[String]) -> BTreeMap<String, String> {
     let look = async {
-        let (containers, volumes, networks) =
-            tokio::try_join!(runtime.containers(labels), runtime.volumes(labels), runtime.networks(labels))?;
-        let names = containers.iter().map(container).chain(volumes.iter().map(volume)).chain(networks.iter().map(network));
-        Ok::<_, RuntimeError>(names.map(|what| (what, "removal was stopped".to_owned())).collect())
+        let (containers, volumes, networks) = tokio::try_join!(
+            runtime.containers(labels),
+            runtime.volumes(labels),
+            runtime.networks(labels)
+        )?;
+        let names = containers
+            .iter()
+            .map(container)
+            .chain(volumes.iter().map(volume))
+            .chain(networks.iter().map(network));
+        Ok::<_, RuntimeError>(
+            names
+                .map(|what| (what, "removal was stopped".to_owned()))
+                .collect(),
+        )
     };
-    let unseen = |why: String| BTreeMap::from([(format!("all objects with the label {}", labels.join(" ")), why)]);
+    let unseen = |why: String| {
+        BTreeMap::from([(
+            format!("all objects with the label {}", labels.join(" ")),
+            why,
+        )])
+    };
     match timeout(LAST_LOOK, look).await {
         Ok(Ok(left)) => left,
         Ok(Err(e)) => unseen(format!("removal was stopped, and {e}")),

@@ -57,7 +57,10 @@ pub struct Secrets {
 
 impl Secrets {
     pub(super) fn random() -> std::io::Result<Self> {
-        Ok(Self { token: format!("{}.{}", random::word(6)?, random::word(16)?), certificate_key: random::hex(32)? })
+        Ok(Self {
+            token: format!("{}.{}", random::word(6)?, random::word(16)?),
+            certificate_key: random::hex(32)?,
+        })
     }
 }
 
@@ -121,7 +124,12 @@ impl Cluster {
         for node in &self.nodes {
             match node.trouble().await {
                 Ok(Some(state)) if node.role.has_member() => {
-                    absent.push(Absent { name: node.name.clone(), role: node.role, index: node.index, state });
+                    absent.push(Absent {
+                        name: node.name.clone(),
+                        role: node.role,
+                        index: node.index,
+                        state,
+                    });
                 }
                 _ => running.push(node.clone()),
             }
@@ -131,14 +139,23 @@ impl Cluster {
 
     /// The control planes in the order of their indexes.
     pub fn control_planes(&self) -> impl Iterator<Item = &Arc<Node>> {
-        self.nodes.iter().filter(|node| node.role == Role::ControlPlane)
+        self.nodes
+            .iter()
+            .filter(|node| node.role == Role::ControlPlane)
     }
 
     /// Sets the member list for the next start of the node's etcd, which also gets a new data folder.
     pub fn begin_member(&self, node: &str, cluster: Vec<String>, founds: bool) {
         let mut starts = lock(&self.starts);
         let before = starts.get(node).map_or(0, |start| start.before + 1);
-        starts.insert(node.to_owned(), Start { cluster, founds, before });
+        starts.insert(
+            node.to_owned(),
+            Start {
+                cluster,
+                founds,
+                before,
+            },
+        );
     }
 
     /// The member list that the node's etcd starts with; `None` if the node was never a member.

@@ -14,7 +14,11 @@ use crate::cluster::node::{Node, Role};
 use crate::event::Member;
 
 /// Static pods of a control plane, in addition to etcd's.
-const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+const COMPONENTS: [&str; 3] = [
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+];
 
 /// When the kubelet was started, and what time it is, in seconds since 1970.
 const KUBELET: &str = r#"since=$(systemctl show kubelet -P ActiveEnterTimestamp --timestamp=unix); echo "${since#@} $(date +%s)""#;
@@ -37,23 +41,43 @@ impl Cluster {
         }
         let kubelet = Kubelet::of(node).await;
         let name = self.node_object_name(node).await?;
-        for component in COMPONENTS.into_iter().chain(self.has_member(node).then_some("etcd")) {
+        for component in COMPONENTS
+            .into_iter()
+            .chain(self.has_member(node).then_some("etcd"))
+        {
             let pod = self.pod(component, &name).await?;
             pod_is_ready(&pod, kubelet).map_err(|e| format!("{component}: {e}"))?;
         }
-        if self.has_member(node) { is_voter(node).await } else { Ok(()) }
+        if self.has_member(node) {
+            is_voter(node).await
+        } else {
+            Ok(())
+        }
     }
 
     /// Checks that the node's static pods run images with these tags; `etcd`: `None` for any.
     ///
     /// # Errors
     /// What runs instead.
-    pub async fn runs(&self, node: &Node, kubernetes: &str, etcd: Option<&str>) -> Result<(), String> {
-        let etcd = etcd.filter(|_| self.has_member(node)).map(|tag| ("etcd", tag));
+    pub async fn runs(
+        &self,
+        node: &Node,
+        kubernetes: &str,
+        etcd: Option<&str>,
+    ) -> Result<(), String> {
+        let etcd = etcd
+            .filter(|_| self.has_member(node))
+            .map(|tag| ("etcd", tag));
         let name = self.node_object_name(node).await?;
-        for (component, tag) in COMPONENTS.map(|component| (component, kubernetes)).into_iter().chain(etcd) {
+        for (component, tag) in COMPONENTS
+            .map(|component| (component, kubernetes))
+            .into_iter()
+            .chain(etcd)
+        {
             let pod = self.pod(component, &name).await?;
-            let image = pod["status"]["containerStatuses"][0]["image"].as_str().unwrap_or_default();
+            let image = pod["status"]["containerStatuses"][0]["image"]
+                .as_str()
+                .unwrap_or_default();
             if !has_tag(image, tag) {
                 return Err(format!("{component} still runs {image:?}"));
             }
@@ -69,7 +93,10 @@ impl Cluster {
         let name = self.node_object_name(node).await?;
         let body = self.ask_api(&format!("/api/v1/nodes/{name}")).await?;
         let object: Value = serde_json::from_str(&body).map_err(|e| e.to_string())?;
-        Ok(object["status"]["nodeInfo"]["kubeletVersion"].as_str().unwrap_or_default().to_owned())
+        Ok(object["status"]["nodeInfo"]["kubeletVersion"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned())
     }
 
     /// Does the node run a member of the cluster's own etcd?
@@ -79,7 +106,11 @@ impl Cluster {
 
     /// A static pod as an API server has it.
     async fn pod(&self, component: &str, node_object: &str) -> Result<Value, String> {
-        let body = self.ask_api(&format!("/api/v1/namespaces/kube-system/pods/{component}-{node_object}")).await?;
+        let body = self
+            .ask_api(&format!(
+                "/api/v1/namespaces/kube-system/pods/{component}-{node_object}"
+            ))
+            .await?;
         serde_json::from_str(&body).map_err(|e| e.to_string())
     }
 }
@@ -96,7 +127,10 @@ impl Kubelet {
     async fn of(node: &Node) -> Option<Self> {
         let said = node.script(KUBELET, &[], ASK).await.ok()?;
         let (since, now) = said.trim().split_once(' ')?;
-        Some(Self { since: since.parse().ok()?, now: now.parse().ok()? })
+        Some(Self {
+            since: since.parse().ok()?,
+            now: now.parse().ok()?,
+        })
     }
 }
 
@@ -106,11 +140,20 @@ fn has_tag(image: &str, version: &str) -> bool {
 }
 
 fn pod_is_ready(pod: &Value, kubelet: Option<Kubelet>) -> Result<(), String> {
-    let conditions = pod["status"]["conditions"].as_array().map(Vec::as_slice).unwrap_or_default();
-    let Some(ready) = conditions.iter().find(|condition| condition["type"] == "Ready" && condition["status"] == "True") else {
+    let conditions = pod["status"]["conditions"]
+        .as_array()
+        .map(Vec::as_slice)
+        .unwrap_or_default();
+    let Some(ready) = conditions
+        .iter()
+        .find(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+    else {
         return Err("its pod is not Ready".into());
     };
-    let since = ready["lastTransitionTime"].as_str().and_then(|at| at.parse::<Timestamp>().ok()).map(Timestamp::as_second);
+    let since = ready["lastTransitionTime"]
+        .as_str()
+        .and_then(|at| at.parse::<Timestamp>().ok())
+        .map(Timestamp::as_second);
     match (kubelet, since) {
         (Some(kubelet), Some(since)) if since < kubelet.since && kubelet.now - kubelet.since < SAID_ALL => {
             Err("its pod was Ready before the kubelet restarted, and the new kubelet has not confirmed it yet".into())
@@ -121,7 +164,9 @@ fn pod_is_ready(pod: &Value, kubelet: Option<Kubelet>) -> Result<(), String> {
 
 /// Checks that the node's etcd member is a voter. It is asked itself, since it only answers once it serves clients.
 async fn is_voter(node: &Node) -> Result<(), String> {
-    let members = member_list(node, ASK).await.map_err(|saw| format!("etcd: {saw}"))?;
+    let members = member_list(node, ASK)
+        .await
+        .map_err(|saw| format!("etcd: {saw}"))?;
     match Member::of_node(&members, &node.name, node.address).filter(|member| member.started()) {
         None => Err("etcd has no started member at its address".into()),
         Some(member) if member.learner => Err("its etcd member is a learner".into()),
@@ -145,7 +190,8 @@ mod tests {
 
     #[test]
     fn a_pod_is_ready_when_it_says_so() {
-        let pod = |status: &str| json!({"status": {"conditions": [{"type": "Ready", "status": status}]}});
+        let pod =
+            |status: &str| json!({"status": {"conditions": [{"type": "Ready", "status": status}]}});
         let is = |pod: &Value| pod_is_ready(pod, None).is_ok();
         assert!(is(&pod("True")) && !is(&pod("False")) && !is(&json!({})));
     }
@@ -156,7 +202,13 @@ mod tests {
         let pod = json!({"status": {"conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": "2026-12-02T09:00:00Z"}]}});
         let is = |since, now| pod_is_ready(&pod, Some(Kubelet { since, now })).is_ok();
         assert!(is(1_796_201_990, 1_796_202_005), "reported by this kubelet");
-        assert!(!is(1_796_202_001, 1_796_202_005), "reported by the kubelet before");
-        assert!(is(1_796_202_001, 1_796_202_031), "this kubelet has had time to report a change");
+        assert!(
+            !is(1_796_202_001, 1_796_202_005),
+            "reported by the kubelet before"
+        );
+        assert!(
+            is(1_796_202_001, 1_796_202_031),
+            "this kubelet has had time to report a change"
+        );
     }
 }

@@ -22,7 +22,14 @@ pub(super) async fn take(
     // never started; if it is not removed here, its label lets the normal removal find it
     let name = format!("joinder-programs-{}", random::word(8)?);
     let labels = label::with_role(labels.clone(), "programs");
-    runtime.create(&ContainerSpec { name: name.clone(), image: image.to_owned(), labels, ..ContainerSpec::default() }).await?;
+    runtime
+        .create(&ContainerSpec {
+            name: name.clone(),
+            image: image.to_owned(),
+            labels,
+            ..ContainerSpec::default()
+        })
+        .await?;
     let taken = async {
         for from in [path::KUBEADM, path::KUBELET] {
             copy_from_container(runtime, &name, from, dir.path()).await?;
@@ -33,8 +40,16 @@ pub(super) async fn take(
     runtime.remove(&name).await?;
     taken?;
     // custom binaries take precedence
-    plan.overrides.kubeadm.get_or_insert_with(|| dir.path().join("kubeadm"));
-    plan.overrides.kubelet.get_or_insert_with(|| dir.path().join("kubelet"));
-    plan.files.push((path::VERSION.to_owned(), 0o644, format!("{version}\n").into_bytes()));
+    plan.overrides
+        .kubeadm
+        .get_or_insert_with(|| dir.path().join("kubeadm"));
+    plan.overrides
+        .kubelet
+        .get_or_insert_with(|| dir.path().join("kubelet"));
+    plan.files.push((
+        path::VERSION.to_owned(),
+        0o644,
+        format!("{version}\n").into_bytes(),
+    ));
     Ok(dir)
 }

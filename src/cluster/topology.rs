@@ -115,7 +115,13 @@ pub struct EtcdAlone {
 impl EtcdAlone {
     fn of(spec: &ClusterSpec) -> Option<Self> {
         let args = args(spec, patience());
-        let env = spec.etcd.env.0.iter().map(|(name, value)| (name.clone(), value.0.clone())).collect();
+        let env = spec
+            .etcd
+            .env
+            .0
+            .iter()
+            .map(|(name, value)| (name.clone(), value.0.clone()))
+            .collect();
         spec.etcd.members.map(|members| Self { members, args, env })
     }
 }
@@ -124,7 +130,10 @@ impl EtcdAlone {
 fn versions(nodes: &mut [NodePlace], wanted: &NodeVersion) -> Result<(), String> {
     let text = wanted.kubernetes.trim_start_matches('v');
     if semver::Version::parse(text).is_err() {
-        return Err(format!("{:?} is not a complete Kubernetes version; write it as in v1.35.4", wanted.kubernetes));
+        return Err(format!(
+            "{:?} is not a complete Kubernetes version; write it as in v1.35.4",
+            wanted.kubernetes
+        ));
     }
     let first = nodes.iter().map(|node| node.index).min();
     let mut meant = 0;
@@ -132,20 +141,46 @@ fn versions(nodes: &mut [NodePlace], wanted: &NodeVersion) -> Result<(), String>
         let is_first = Some(node.index) == first;
         let is_meant = |pick| means(pick, &node.name, node.role, is_first);
         if let Some(pick) = wanted.nodes.0.iter().find(|pick| is_meant(pick).is_none()) {
-            return Err(format!("{pick} is known only when etcd runs; name the nodes instead"));
+            return Err(format!(
+                "{pick} is known only when etcd runs; name the nodes instead"
+            ));
         }
-        if !wanted.nodes.0.iter().any(|pick| is_meant(pick) == Some(true)) {
+        if !wanted
+            .nodes
+            .0
+            .iter()
+            .any(|pick| is_meant(pick) == Some(true))
+        {
             continue;
         }
         meant += 1;
         match &node.version {
-            _ if node.role == Role::Etcd => return Err(format!("{} is etcd alone: there is no Kubernetes on it", node.name)),
-            _ if is_first => return Err(format!("{} always has the cluster's version; set that with `kubernetes`", node.name)),
-            Some(other) => return Err(format!("{} has two versions, v{text} and {other}", node.name)),
+            _ if node.role == Role::Etcd => {
+                return Err(format!(
+                    "{} is etcd alone: there is no Kubernetes on it",
+                    node.name
+                ));
+            }
+            _ if is_first => {
+                return Err(format!(
+                    "{} always has the cluster's version; set that with `kubernetes`",
+                    node.name
+                ));
+            }
+            Some(other) => {
+                return Err(format!(
+                    "{} has two versions, v{text} and {other}",
+                    node.name
+                ));
+            }
             None => node.version = Some(format!("v{text}")),
         }
     }
-    if meant == 0 { Err(format!("{} selects no node of this cluster", wanted.nodes)) } else { Ok(()) }
+    if meant == 0 {
+        Err(format!("{} selects no node of this cluster", wanted.nodes))
+    } else {
+        Ok(())
+    }
 }
 
 /// How many learners members with these flags and environment accept at a time. Default: etcd's, from 3.4, which has no such flag,
@@ -153,16 +188,31 @@ fn versions(nodes: &mut [NodePlace], wanted: &NodeVersion) -> Result<(), String>
 fn max_learners(args: &[(String, String)], env: &BTreeMap<String, String>) -> usize {
     // 3.5's flag, which 3.6 reads as well
     let names = ["max-learners", "experimental-max-learners"];
-    let flag = args.iter().rev().find(|(name, _)| names.contains(&name.as_str())).map(|(_, value)| value);
-    let env = || names.iter().find_map(|name| env.get(&format!("ETCD_{}", name.to_uppercase().replace('-', "_"))));
-    flag.or_else(env).and_then(|value| value.parse().ok()).unwrap_or(MAX_LEARNERS)
+    let flag = args
+        .iter()
+        .rev()
+        .find(|(name, _)| names.contains(&name.as_str()))
+        .map(|(_, value)| value);
+    let env = || {
+        names
+            .iter()
+            .find_map(|name| env.get(&format!("ETCD_{}", name.to_uppercase().replace('-', "_"))))
+    };
+    flag.or_else(env)
+        .and_then(|value| value.parse().ok())
+        .unwrap_or(MAX_LEARNERS)
 }
 
 /// etcd's flags. On a slow machine, late heartbeats must not cause elections.
 fn args(spec: &ClusterSpec, patience: u32) -> Vec<(String, String)> {
     // flags are often copied with their dashes
-    let mut args: Vec<_> =
-        spec.etcd.args.0.iter().map(|(name, value)| (name.trim_start_matches('-').to_owned(), value.0.clone())).collect();
+    let mut args: Vec<_> = spec
+        .etcd
+        .args
+        .0
+        .iter()
+        .map(|(name, value)| (name.trim_start_matches('-').to_owned(), value.0.clone()))
+        .collect();
     for (name, usual_ms) in [("heartbeat-interval", 100), ("election-timeout", 1000)] {
         if patience > 1 && !args.iter().any(|(given, _)| given == name) {
             args.push((name.to_owned(), (usual_ms * patience).to_string()));
@@ -186,12 +236,21 @@ pub struct NodePlace {
 
 impl NodePlace {
     fn new(cluster: &str, role: Role, number: u8, index: u8) -> Self {
-        Self { name: format!("{cluster}-{}-{number}", role.as_str()), role, index, version: None }
+        Self {
+            name: format!("{cluster}-{}-{number}", role.as_str()),
+            role,
+            index,
+            version: None,
+        }
     }
 
     /// Its number among the nodes of its role, from 1.
     pub(crate) fn number(&self) -> u8 {
-        self.name.rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(0)
+        self.name
+            .rsplit('-')
+            .next()
+            .and_then(|number| number.parse().ok())
+            .unwrap_or(0)
     }
 
     /// Its address in a subnet.
@@ -212,15 +271,27 @@ pub struct TopologyError {
 impl TopologyError {
     /// `key`: the wrong setting of the cluster.
     fn new(key: &'static str, why: impl Into<String>) -> Self {
-        Self { at: Path::default().key("cluster").key(key), why: why.into() }
+        Self {
+            at: Path::default().key("cluster").key(key),
+            why: why.into(),
+        }
     }
 
     fn no_control_plane() -> Self {
-        Self::new("controlPlanes", "controlPlanes: 0 control planes make no cluster: ask for at least 1")
+        Self::new(
+            "controlPlanes",
+            "controlPlanes: 0 control planes make no cluster: ask for at least 1",
+        )
     }
 
     fn too_many(key: &'static str, asked: u16) -> Self {
-        Self::new(key, format!("{asked} nodes do not fit into one cluster: at most {}", Topology::MOST_NODES))
+        Self::new(
+            key,
+            format!(
+                "{asked} nodes do not fit into one cluster: at most {}",
+                Topology::MOST_NODES
+            ),
+        )
     }
 }
 
@@ -241,23 +312,46 @@ impl Topology {
     /// # Errors
     /// All errors.
     pub fn of(spec: &ClusterSpec, name: Option<&str>) -> Result<Self, Vec<TopologyError>> {
-        let name = name.or(spec.name.as_deref()).unwrap_or(DEFAULT_NAME).to_owned();
+        let name = name
+            .or(spec.name.as_deref())
+            .unwrap_or(DEFAULT_NAME)
+            .to_owned();
         let etcd = EtcdAlone::of(spec);
-        let control_planes = if etcd.is_some() { 0 } else { spec.control_planes.unwrap_or(1) };
-        let members = etcd.as_ref().map_or(0, |etcd| spec.etcd.nodes.unwrap_or(etcd.members));
+        let control_planes = if etcd.is_some() {
+            0
+        } else {
+            spec.control_planes.unwrap_or(1)
+        };
+        let members = etcd
+            .as_ref()
+            .map_or(0, |etcd| spec.etcd.nodes.unwrap_or(etcd.members));
         let mut errors = Vec::new();
         match &etcd {
             None if control_planes == 0 => errors.push(TopologyError::no_control_plane()),
-            Some(EtcdAlone { members: 0, .. }) => errors.push(TopologyError::new("etcd", "etcd.members: etcd needs at least 1 member")),
-            Some(EtcdAlone { members: wanted, .. }) if members < *wanted => {
-                let why = format!("etcd.nodes: {wanted} members need {wanted} nodes, but there are only {members}");
+            Some(EtcdAlone { members: 0, .. }) => errors.push(TopologyError::new(
+                "etcd",
+                "etcd.members: etcd needs at least 1 member",
+            )),
+            Some(EtcdAlone {
+                members: wanted, ..
+            }) if members < *wanted => {
+                let why = format!(
+                    "etcd.nodes: {wanted} members need {wanted} nodes, but there are only {members}"
+                );
                 errors.push(TopologyError::new("etcd", why));
             }
             _ => {}
         }
         let asked = u16::from(control_planes) + u16::from(spec.workers) + u16::from(members);
         if asked > Self::MOST_NODES {
-            errors.push(TopologyError::too_many(if etcd.is_some() { "etcd" } else { "controlPlanes" }, asked));
+            errors.push(TopologyError::too_many(
+                if etcd.is_some() {
+                    "etcd"
+                } else {
+                    "controlPlanes"
+                },
+                asked,
+            ));
         }
         errors.extend(bad_name(&name));
         let subnet = spec.subnet.as_ref().and_then(|text| {
@@ -268,14 +362,25 @@ impl Topology {
             }
             subnet
         });
-        let roles = [(Role::ControlPlane, control_planes), (Role::Worker, spec.workers), (Role::Etcd, members)];
-        let numbered = roles.into_iter().flat_map(|(role, count)| (1..=count).map(move |number| (role, number)));
-        let places = (1..=u8::MAX).zip(numbered).map(|(index, (role, number))| NodePlace::new(&name, role, number, index));
+        let roles = [
+            (Role::ControlPlane, control_planes),
+            (Role::Worker, spec.workers),
+            (Role::Etcd, members),
+        ];
+        let numbered = roles
+            .into_iter()
+            .flat_map(|(role, count)| (1..=count).map(move |number| (role, number)));
+        let places = (1..=u8::MAX)
+            .zip(numbered)
+            .map(|(index, (role, number))| NodePlace::new(&name, role, number, index));
         let mut nodes: Vec<NodePlace> = places.collect();
         for (at, wanted) in spec.versions.iter().enumerate() {
             if let Err(why) = versions(&mut nodes, wanted) {
                 let error = TopologyError::new("versions", format!("versions: {why}"));
-                errors.push(TopologyError { at: error.at.index(at), ..error });
+                errors.push(TopologyError {
+                    at: error.at.index(at),
+                    ..error
+                });
             }
         }
         errors.extend(long_name(&name, &nodes));
@@ -284,7 +389,10 @@ impl Topology {
         }
         let mut warnings = Vec::new();
         if patience() > 1 {
-            warnings.push(format!("with --patience {0}, all time limits are {0} times as long as shown", patience()));
+            warnings.push(format!(
+                "with --patience {0}, all time limits are {0} times as long as shown",
+                patience()
+            ));
         }
         // two are the smallest cluster in which a control plane joins
         if etcd.is_none() && control_planes > 2 && control_planes.is_multiple_of(2) {
@@ -301,7 +409,17 @@ impl Topology {
             discovery: spec.timeouts.discovery.map(|limit| limit.0),
             etcd_args: args(spec, patience()),
         };
-        Ok(Self { name, nodes, load_balancer, subnet, discovery: spec.discovery, etcd, kubeadm, warnings, ..Self::default() })
+        Ok(Self {
+            name,
+            nodes,
+            load_balancer,
+            subnet,
+            discovery: spec.discovery,
+            etcd,
+            kubeadm,
+            warnings,
+            ..Self::default()
+        })
     }
 
     /// Scales to this many nodes of each role. New nodes get the next indexes, the highest numbers are removed. Returns the topology with
@@ -309,7 +427,11 @@ impl Topology {
     ///
     /// # Errors
     /// No control plane, too many nodes, names that are too long, or too few ranges for pods.
-    pub fn resized(&self, control_planes: u8, workers: u8) -> Result<(Self, Vec<NodePlace>), TopologyError> {
+    pub fn resized(
+        &self,
+        control_planes: u8,
+        workers: u8,
+    ) -> Result<(Self, Vec<NodePlace>), TopologyError> {
         if control_planes == 0 {
             return Err(TopologyError::no_control_plane());
         }
@@ -318,28 +440,46 @@ impl Topology {
             return Err(TopologyError::too_many("controlPlanes", asked));
         }
         let (mut nodes, mut new) = (Vec::new(), Vec::new());
-        for (role, count) in [(Role::ControlPlane, control_planes), (Role::Worker, workers)] {
+        for (role, count) in [
+            (Role::ControlPlane, control_planes),
+            (Role::Worker, workers),
+        ] {
             let mut stay: Vec<&NodePlace> = self.nodes.iter().filter(|n| n.role == role).collect();
             stay.sort_by_key(|n| n.number());
             stay.truncate(usize::from(count));
             let last = stay.last().map_or(0, |n| n.number());
-            new.extend((1..).zip(stay.len()..usize::from(count)).map(|(more, _)| (role, last + more)));
+            new.extend(
+                (1..)
+                    .zip(stay.len()..usize::from(count))
+                    .map(|(more, _)| (role, last + more)),
+            );
             nodes.extend(stay.into_iter().cloned());
         }
         // an index decides an address: start above the highest, to avoid the addresses of removed nodes
         let highest = self.nodes.iter().map(|n| n.index).max().unwrap_or(0);
         let most = u8::try_from(Self::MOST_NODES).unwrap_or(u8::MAX);
         let taken: Vec<u8> = nodes.iter().map(|n| n.index).collect();
-        let free = (highest.saturating_add(1)..=most).chain(1..=highest).filter(|index| !taken.contains(index));
-        let new: Vec<_> = new.into_iter().zip(free).map(|((role, n), index)| NodePlace::new(&self.name, role, n, index)).collect();
+        let free = (highest.saturating_add(1)..=most)
+            .chain(1..=highest)
+            .filter(|index| !taken.contains(index));
+        let new: Vec<_> = new
+            .into_iter()
+            .zip(free)
+            .map(|((role, n), index)| NodePlace::new(&self.name, role, n, index))
+            .collect();
         if let Some(long) = long_name(&self.name, &new) {
             return Err(long);
         }
         nodes.extend(new.iter().cloned());
         nodes.sort_by_key(|n| n.index);
 
-        let resized = Self { nodes, ..self.clone() };
-        resized.pod_ranges(self.subnet, &PodRanges::new()).map_err(|error| TopologyError::new("kubeadm", error.to_string()))?;
+        let resized = Self {
+            nodes,
+            ..self.clone()
+        };
+        resized
+            .pod_ranges(self.subnet, &PodRanges::new())
+            .map_err(|error| TopologyError::new("kubeadm", error.to_string()))?;
         Ok((resized, new))
     }
 
@@ -347,7 +487,11 @@ impl Topology {
     ///
     /// # Errors
     /// If the pods' subnet is unusable, or too small.
-    pub fn pod_ranges(&self, network: Option<Subnet>, existing: &PodRanges) -> Result<PodRanges, PodSubnetError> {
+    pub fn pod_ranges(
+        &self,
+        network: Option<Subnet>,
+        existing: &PodRanges,
+    ) -> Result<PodRanges, PodSubnetError> {
         let indexes: Vec<u8> = self.nodes.iter().map(|node| node.index).collect();
         self.pod_subnet.assign(&indexes, network, existing)
     }
@@ -379,7 +523,11 @@ impl Topology {
 }
 
 fn long_name(name: &str, nodes: &[NodePlace]) -> Option<TopologyError> {
-    let longest = nodes.iter().map(|n| &n.name).max_by_key(|name| name.len()).filter(|name| name.len() > LONGEST_NAME)?;
+    let longest = nodes
+        .iter()
+        .map(|n| &n.name)
+        .max_by_key(|name| name.len())
+        .filter(|name| name.len() > LONGEST_NAME)?;
     let most = (LONGEST_NAME + name.len()).saturating_sub(longest.len());
     let why = format!(
         "the cluster name {name:?} has {} characters, at most {most} fit: node {longest:?} would be longer than a host name may be ({LONGEST_NAME})",
@@ -391,7 +539,10 @@ fn long_name(name: &str, nodes: &[NodePlace]) -> Option<TopologyError> {
 fn bad_name(name: &str) -> Option<TopologyError> {
     let why = if name.is_empty() {
         "is empty".to_owned()
-    } else if let Some(c) = name.chars().find(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit() || *c == '-')) {
+    } else if let Some(c) = name
+        .chars()
+        .find(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit() || *c == '-'))
+    {
         format!("holds {c:?}")
     } else if name.starts_with('-') || name.ends_with('-') {
         "begins or ends with '-'".to_owned()
@@ -399,7 +550,10 @@ fn bad_name(name: &str) -> Option<TopologyError> {
         return None;
     };
     let rule = "it becomes part of host names, so use lower-case letters, digits and '-', with a letter or digit at both ends";
-    Some(TopologyError::new("name", format!("the cluster name {name:?} {why}: {rule}")))
+    Some(TopologyError::new(
+        "name",
+        format!("the cluster name {name:?} {why}: {rule}"),
+    ))
 }
 
 fn parse_subnet(text: &str) -> Option<Subnet> {
@@ -412,26 +566,51 @@ mod tests {
     use super::*;
 
     fn spec(control_planes: u8, workers: u8) -> ClusterSpec {
-        ClusterSpec { control_planes: Some(control_planes), workers, ..ClusterSpec::default() }
+        ClusterSpec {
+            control_planes: Some(control_planes),
+            workers,
+            ..ClusterSpec::default()
+        }
     }
 
     fn refused(made: Result<Topology, Vec<TopologyError>>) -> String {
-        made.expect_err("wrong").iter().map(ToString::to_string).collect()
+        made.expect_err("wrong")
+            .iter()
+            .map(ToString::to_string)
+            .collect()
     }
 
     #[test]
     fn learners_are_let_in_as_etcd_is_told_by_flag_or_environment() {
-        let own = |all: &[(&str, &str)]| all.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect::<Vec<_>>();
-        let of = |args: &[(&str, &str)], env: &[(&str, &str)]| max_learners(&own(args), &own(env).into_iter().collect());
+        let own = |all: &[(&str, &str)]| {
+            all.iter()
+                .map(|(k, v)| ((*k).to_owned(), (*v).to_owned()))
+                .collect::<Vec<_>>()
+        };
+        let of = |args: &[(&str, &str)], env: &[(&str, &str)]| {
+            max_learners(&own(args), &own(env).into_iter().collect())
+        };
         assert_eq!(of(&[("snapshot-count", "7")], &[]), 1);
-        assert_eq!(of(&[("max-learners", "3")], &[("ETCD_MAX_LEARNERS", "5")]), 3, "a flag comes before the environment");
+        assert_eq!(
+            of(&[("max-learners", "3")], &[("ETCD_MAX_LEARNERS", "5")]),
+            3,
+            "a flag comes before the environment"
+        );
         assert_eq!(of(&[("experimental-max-learners", "2")], &[]), 2);
         assert_eq!(of(&[], &[("ETCD_EXPERIMENTAL_MAX_LEARNERS", "4")]), 4);
         let mut whole = Topology::of(&spec(3, 0), None).expect("fine");
         assert_eq!(whole.max_learners(), 1);
         whole.kubeadm.etcd_args = own(&[("max-learners", "2")]);
-        assert_eq!(whole.max_learners(), 2, "kubeadm's members get the flag too");
-        whole.etcd = Some(EtcdAlone { members: 1, args: own(&[("max-learners", "4")]), ..EtcdAlone::default() });
+        assert_eq!(
+            whole.max_learners(),
+            2,
+            "kubeadm's members get the flag too"
+        );
+        whole.etcd = Some(EtcdAlone {
+            members: 1,
+            args: own(&[("max-learners", "4")]),
+            ..EtcdAlone::default()
+        });
         assert_eq!(whole.max_learners(), 4);
     }
 
@@ -440,16 +619,27 @@ mod tests {
         let mut spec = spec(1, 0);
         assert_eq!(args(&spec, 1), []);
         let own = |all: [(&str, &str); 2]| all.map(|(k, v)| (k.to_owned(), v.to_owned()));
-        assert_eq!(args(&spec, 5), own([("heartbeat-interval", "500"), ("election-timeout", "5000")]));
-        spec.etcd = serde_json::from_str(r#"{"args": {"election-timeout": "9000"}}"#).expect("read");
-        assert_eq!(args(&spec, 5), own([("election-timeout", "9000"), ("heartbeat-interval", "500")]));
+        assert_eq!(
+            args(&spec, 5),
+            own([("heartbeat-interval", "500"), ("election-timeout", "5000")])
+        );
+        spec.etcd =
+            serde_json::from_str(r#"{"args": {"election-timeout": "9000"}}"#).expect("read");
+        assert_eq!(
+            args(&spec, 5),
+            own([("election-timeout", "9000"), ("heartbeat-interval", "500")])
+        );
     }
 
     #[test]
     fn names_are_kinders_and_addresses_follow_the_index() {
         let topology = Topology::of(&spec(3, 2), None).expect("fine");
         let subnet = Subnet([10, 213, 0]);
-        let nodes: Vec<String> = topology.nodes.iter().map(|n| format!("{} {}", n.name, n.address(subnet))).collect();
+        let nodes: Vec<String> = topology
+            .nodes
+            .iter()
+            .map(|n| format!("{} {}", n.name, n.address(subnet)))
+            .collect();
         assert_eq!(
             nodes,
             [
@@ -466,51 +656,99 @@ mod tests {
     #[test]
     fn etcd_alone_has_nodes_for_members_that_come_later() {
         let etcd = |members, nodes| ClusterSpec {
-            etcd: crate::workflow::EtcdSpec { members: Some(members), nodes, ..Default::default() },
+            etcd: crate::workflow::EtcdSpec {
+                members: Some(members),
+                nodes,
+                ..Default::default()
+            },
             ..ClusterSpec::default()
         };
         let topology = Topology::of(&etcd(1, Some(3)), Some("x")).expect("fine");
-        let nodes: Vec<String> = topology.nodes.iter().map(|n| format!("{}={}", n.name, n.index)).collect();
+        let nodes: Vec<String> = topology
+            .nodes
+            .iter()
+            .map(|n| format!("{}={}", n.name, n.index))
+            .collect();
         assert_eq!(nodes, ["x-etcd-1=1", "x-etcd-2=2", "x-etcd-3=3"]);
         assert!(!topology.load_balancer && topology.warnings.is_empty());
-        assert_eq!(Topology::of(&etcd(2, None), None).expect("fine").nodes.len(), 2);
-        assert_eq!(refused(Topology::of(&etcd(0, None), None)), "etcd.members: etcd needs at least 1 member");
+        assert_eq!(
+            Topology::of(&etcd(2, None), None)
+                .expect("fine")
+                .nodes
+                .len(),
+            2
+        );
+        assert_eq!(
+            refused(Topology::of(&etcd(0, None), None)),
+            "etcd.members: etcd needs at least 1 member"
+        );
         let few = "etcd.nodes: 3 members need 3 nodes, but there are only 2";
         assert_eq!(refused(Topology::of(&etcd(3, Some(2)), None)), few);
     }
 
     #[test]
     fn names_go_on_counting_and_an_index_is_not_given_again_at_once() {
-        let shown = |nodes: &[NodePlace]| nodes.iter().map(|n| format!("{}={}", n.name, n.index)).collect::<Vec<_>>().join(" ");
+        let shown = |nodes: &[NodePlace]| {
+            nodes
+                .iter()
+                .map(|n| format!("{}={}", n.name, n.index))
+                .collect::<Vec<_>>()
+                .join(" ")
+        };
         let one = Topology::of(&spec(1, 1), Some("x")).expect("fine");
         let (three, new) = one.resized(3, 1).expect("fine");
         assert_eq!(shown(&new), "x-control-plane-2=3 x-control-plane-3=4");
-        assert_eq!(shown(&three.nodes), "x-control-plane-1=1 x-worker-1=2 x-control-plane-2=3 x-control-plane-3=4");
+        assert_eq!(
+            shown(&three.nodes),
+            "x-control-plane-1=1 x-worker-1=2 x-control-plane-2=3 x-control-plane-3=4"
+        );
         let (fewer, new) = three.resized(2, 2).expect("fine");
         assert_eq!(shown(&new), "x-worker-2=5");
-        assert_eq!(shown(&fewer.nodes), "x-control-plane-1=1 x-worker-1=2 x-control-plane-2=3 x-worker-2=5");
+        assert_eq!(
+            shown(&fewer.nodes),
+            "x-control-plane-1=1 x-worker-1=2 x-control-plane-2=3 x-worker-2=5"
+        );
         assert_eq!(three.resized(3, 1).expect("fine"), (three.clone(), vec![]));
         let full = Topology::of(&spec(240, 0), Some("x")).expect("fine");
         let (_, new) = full.resized(239, 1).expect("fine");
         assert_eq!(shown(&new), "x-worker-1=240");
         assert_eq!(one.resized(0, 1), Err(TopologyError::no_control_plane()));
-        assert_eq!(one.resized(200, 100), Err(TopologyError::too_many("controlPlanes", 300)));
-        let long = Topology::of(&spec(1, 0), Some(&"a".repeat(47))).expect("fine").resized(12, 0);
+        assert_eq!(
+            one.resized(200, 100),
+            Err(TopologyError::too_many("controlPlanes", 300))
+        );
+        let long = Topology::of(&spec(1, 0), Some(&"a".repeat(47)))
+            .expect("fine")
+            .resized(12, 0);
         assert!(long.is_err_and(|error| error.to_string().contains("at most 46 fit")));
     }
 
     #[test]
     fn all_problems_are_found_at_once() {
-        let bad = ClusterSpec { subnet: Some("10.0.0.0/16".into()), ..spec(0, 250) };
+        let bad = ClusterSpec {
+            subnet: Some("10.0.0.0/16".into()),
+            ..spec(0, 250)
+        };
         let errors = Topology::of(&bad, Some("My_Cluster")).expect_err("all wrong");
         assert_eq!(errors.len(), 4, "{errors:?}");
     }
 
     #[test]
     fn names_of_many_lengths() {
-        for (length, fits) in [(1, true), (47, true), (48, false), (63, false), (64, false), (100, false)] {
+        for (length, fits) in [
+            (1, true),
+            (47, true),
+            (48, false),
+            (63, false),
+            (64, false),
+            (100, false),
+        ] {
             let name = "a".repeat(length);
-            assert_eq!(Topology::of(&spec(1, 0), Some(&name)).is_ok(), fits, "{length}");
+            assert_eq!(
+                Topology::of(&spec(1, 0), Some(&name)).is_ok(),
+                fits,
+                "{length}"
+            );
         }
         for name in ["", "A", "a_b", "-a", "a-", "a.b", "ä"] {
             assert!(Topology::of(&spec(1, 0), Some(name)).is_err(), "{name}");
@@ -519,8 +757,23 @@ mod tests {
 
     #[test]
     fn an_even_number_above_two_warns_and_zero_is_an_error() {
-        assert_eq!(Topology::of(&spec(2, 0), None).expect("fine").warnings.len(), 0);
-        assert_eq!(Topology::of(&spec(4, 0), None).expect("fine").warnings.len(), 1);
-        assert_eq!(Topology::of(&spec(0, 0), None), Err(vec![TopologyError::no_control_plane()]));
+        assert_eq!(
+            Topology::of(&spec(2, 0), None)
+                .expect("fine")
+                .warnings
+                .len(),
+            0
+        );
+        assert_eq!(
+            Topology::of(&spec(4, 0), None)
+                .expect("fine")
+                .warnings
+                .len(),
+            1
+        );
+        assert_eq!(
+            Topology::of(&spec(0, 0), None),
+            Err(vec![TopologyError::no_control_plane()])
+        );
     }
 }

@@ -18,12 +18,19 @@ pub(super) fn unfreeze(root: &Path, id: &str) {
         return;
     }
     // v1 has a separate tree for the freezer
-    let tree = Some(root.join("freezer")).filter(|freezer| freezer.is_dir()).unwrap_or_else(|| root.to_owned());
-    let Some(own) = find(&tree, id, DEEP) else { return };
+    let tree = Some(root.join("freezer"))
+        .filter(|freezer| freezer.is_dir())
+        .unwrap_or_else(|| root.to_owned());
+    let Some(own) = find(&tree, id, DEEP) else {
+        return;
+    };
     let mut open = folders(&own);
     for _ in 0..MOST {
         let Some(group) = open.pop() else { return };
-        for (file, frozen, unfrozen) in [("freezer.state", &["FROZEN", "FREEZING"][..], "THAWED"), ("cgroup.freeze", &["1"], "0")] {
+        for (file, frozen, unfrozen) in [
+            ("freezer.state", &["FROZEN", "FREEZING"][..], "THAWED"),
+            ("cgroup.freeze", &["1"], "0"),
+        ] {
             let file = group.join(file);
             if fs::read_to_string(&file).is_ok_and(|state| frozen.contains(&state.trim())) {
                 // without root permissions this fails, and the engine has to wait
@@ -36,13 +43,29 @@ pub(super) fn unfreeze(root: &Path, id: &str) {
 
 fn find(tree: &Path, id: &str, deep: usize) -> Option<PathBuf> {
     let all = folders(tree);
-    let named = all.iter().find(|folder| folder.file_name().is_some_and(|name| name.to_string_lossy().contains(id))).cloned();
-    named.or_else(|| if deep > 1 { all.iter().find_map(|folder| find(folder, id, deep - 1)) } else { None })
+    let named = all
+        .iter()
+        .find(|folder| {
+            folder
+                .file_name()
+                .is_some_and(|name| name.to_string_lossy().contains(id))
+        })
+        .cloned();
+    named.or_else(|| {
+        if deep > 1 {
+            all.iter().find_map(|folder| find(folder, id, deep - 1))
+        } else {
+            None
+        }
+    })
 }
 
 fn folders(of: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(of).into_iter().flatten().flatten();
-    entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir())).map(|entry| entry.path()).collect()
+    entries
+        .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
+        .map(|entry| entry.path())
+        .collect()
 }
 
 #[cfg(test)]
@@ -60,14 +83,21 @@ mod tests {
         }
         unfreeze(root.path(), ID);
         for (group, _, behind) in groups {
-            assert_eq!(&fs::read_to_string(root.path().join(group).join(file)).expect("there"), behind, "{group}");
+            assert_eq!(
+                &fs::read_to_string(root.path().join(group).join(file)).expect("there"),
+                behind,
+                "{group}"
+            );
         }
     }
 
     #[test]
     fn what_is_frozen_below_the_container_is_thawed_and_nothing_else() {
         let own = format!("freezer/docker/{ID}");
-        let (pod, inner) = (format!("{own}/kubepods/pod1"), format!("{own}/kubepods/pod1/c1"));
+        let (pod, inner) = (
+            format!("{own}/kubepods/pod1"),
+            format!("{own}/kubepods/pod1/c1"),
+        );
         let v1 = [
             (own.as_str(), "FROZEN\n", "FROZEN\n"),
             (&pod, "FROZEN\n", "THAWED"),
@@ -77,7 +107,14 @@ mod tests {
         unfrozen("freezer.state", &v1);
         let own = format!("system.slice/docker-{ID}.scope");
         let pod = format!("{own}/kubelet.slice/pod1");
-        unfrozen("cgroup.freeze", &[(&own, "0\n", "0\n"), (&pod, "1\n", "0"), ("other/pod", "1\n", "1\n")]);
+        unfrozen(
+            "cgroup.freeze",
+            &[
+                (&own, "0\n", "0\n"),
+                (&pod, "1\n", "0"),
+                ("other/pod", "1\n", "1\n"),
+            ],
+        );
     }
 
     #[test]

@@ -52,7 +52,10 @@ pub struct Host {
 impl Engine {
     /// In one line.
     pub fn describe(&self) -> String {
-        format!("{} (API {}, cgroup v{})", self.name, self.api, self.cgroup_version)
+        format!(
+            "{} (API {}, cgroup v{})",
+            self.name, self.api, self.cgroup_version
+        )
     }
 }
 
@@ -279,7 +282,8 @@ pub trait Runtime: Send + Sync {
 /// If the archive is invalid or contains no file.
 pub fn only_file(tar: &[u8]) -> io::Result<Vec<u8>> {
     let file = files(tar)?.into_iter().next();
-    file.map(|(_, bytes)| bytes).ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the archive contains no file"))
+    file.map(|(_, bytes)| bytes)
+        .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the archive contains no file"))
 }
 
 /// The last `most` lines of a text.

@@ -34,7 +34,11 @@ enum Part {
 
 impl Default for Archive {
     fn default() -> Self {
-        Self { sealed: Vec::new(), tar: Builder::new(Vec::new()), dirs: BTreeSet::new() }
+        Self {
+            sealed: Vec::new(),
+            tar: Builder::new(Vec::new()),
+            dirs: BTreeSet::new(),
+        }
     }
 }
 
@@ -45,7 +49,11 @@ impl Archive {
     /// If the path does not fit into a tar header.
     pub fn file(&mut self, path: &str, mode: u32, bytes: &[u8]) -> io::Result<()> {
         let path = self.parents(path)?;
-        self.tar.append_data(&mut header(EntryType::Regular, mode, bytes.len() as u64), path, bytes)
+        self.tar.append_data(
+            &mut header(EntryType::Regular, mode, bytes.len() as u64),
+            path,
+            bytes,
+        )
     }
 
     /// Adds a copy of a local file at an absolute path.
@@ -57,10 +65,17 @@ impl Archive {
         let file = File::open(from).map_err(named)?;
         let size = file.metadata().map_err(named)?.len();
         let path = self.parents(path)?;
-        self.tar.append_data(&mut header(EntryType::Regular, mode, size), path, io::empty())?;
-        self.sealed.push(Part::Bytes(std::mem::take(self.tar.get_mut()).into()));
+        self.tar.append_data(
+            &mut header(EntryType::Regular, mode, size),
+            path,
+            io::empty(),
+        )?;
+        self.sealed
+            .push(Part::Bytes(std::mem::take(self.tar.get_mut()).into()));
         self.sealed.push(Part::File(file, size));
-        self.tar.get_mut().extend((size..size.next_multiple_of(BLOCK)).map(|_| 0));
+        self.tar
+            .get_mut()
+            .extend((size..size.next_multiple_of(BLOCK)).map(|_| 0));
         Ok(())
     }
 
@@ -70,7 +85,8 @@ impl Archive {
     /// If a path does not fit into a tar header.
     pub fn link(&mut self, path: &str, to: &str) -> io::Result<()> {
         let path = self.parents(path)?;
-        self.tar.append_link(&mut header(EntryType::Symlink, 0o777, 0), path, to)
+        self.tar
+            .append_link(&mut header(EntryType::Symlink, 0o777, 0), path, to)
     }
 
     /// The finished archive.
@@ -89,7 +105,11 @@ impl Archive {
         for (end, _) in path.match_indices('/') {
             let dir = &path[..end];
             if (dir.contains('/') || dir == "kind") && self.dirs.insert(dir.to_owned()) {
-                self.tar.append_data(&mut header(EntryType::Directory, 0o755, 0), format!("{dir}/"), io::empty())?;
+                self.tar.append_data(
+                    &mut header(EntryType::Directory, 0o755, 0),
+                    format!("{dir}/"),
+                    io::empty(),
+                )?;
             }
         }
         Ok(path)
@@ -119,7 +139,8 @@ impl Tar {
             Part::Bytes(bytes) => stream::iter([Ok(bytes)]).left_stream(),
             Part::File(file, size) => {
                 use tokio::io::AsyncReadExt;
-                ReaderStream::with_capacity(tokio::fs::File::from_std(file).take(size), CHUNK).right_stream()
+                ReaderStream::with_capacity(tokio::fs::File::from_std(file).take(size), CHUNK)
+                    .right_stream()
             }
         })
     }
@@ -174,16 +195,36 @@ mod tests {
     #[test]
     fn lists_the_folders_it_needs_once_and_no_top_folder() {
         let mut archive = Archive::default();
-        archive.file("/etc/cni/net.d/10-pods.conflist", 0o644, b"{}").expect("added");
-        archive.file("/etc/cni/net.d/20.conflist", 0o644, b"{}").expect("added");
+        archive
+            .file("/etc/cni/net.d/10-pods.conflist", 0o644, b"{}")
+            .expect("added");
+        archive
+            .file("/etc/cni/net.d/20.conflist", 0o644, b"{}")
+            .expect("added");
         archive.link("/kind/a", "/usr/bin/a").expect("added");
         let bytes = archive.finish().expect("finished").read().expect("read");
         let names: Vec<String> = tar::Archive::new(&bytes[..])
             .entries()
             .expect("a tar")
-            .map(|e| e.expect("an entry").path().expect("a path").display().to_string())
+            .map(|e| {
+                e.expect("an entry")
+                    .path()
+                    .expect("a path")
+                    .display()
+                    .to_string()
+            })
             .collect();
-        assert_eq!(names, ["etc/cni/", "etc/cni/net.d/", "etc/cni/net.d/10-pods.conflist", "etc/cni/net.d/20.conflist", "kind/", "kind/a"]);
+        assert_eq!(
+            names,
+            [
+                "etc/cni/",
+                "etc/cni/net.d/",
+                "etc/cni/net.d/10-pods.conflist",
+                "etc/cni/net.d/20.conflist",
+                "kind/",
+                "kind/a"
+            ]
+        );
     }
     #[tokio::test]
     async fn a_file_of_this_machine_is_in_it_as_if_it_had_been_read_before() {
@@ -206,7 +247,11 @@ mod tests {
             let whole = archive.finish().expect("finished").read().expect("read");
 
             assert!(copied().read().expect("read") == whole, "{size}");
-            let pieces: Vec<Bytes> = copied().stream().map(|piece| piece.expect("a piece")).collect().await;
+            let pieces: Vec<Bytes> = copied()
+                .stream()
+                .map(|piece| piece.expect("a piece"))
+                .collect()
+                .await;
             assert!(pieces.concat() == whole, "{size}");
             assert!(pieces.iter().all(|piece| piece.len() <= CHUNK), "{size}");
         }

@@ -9,7 +9,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 
 use super::api::{
-    Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pulling, Result, Runtime, RuntimeError, Volume,
+    Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pulling, Result,
+    Runtime, RuntimeError, Volume,
 };
 use super::archive::Tar;
 use crate::sys::clock::human;
@@ -32,11 +33,19 @@ pub struct Deadline {
 impl Deadline {
     /// Adds timeouts to all calls of `inner`.
     pub fn new(inner: Arc<dyn Runtime>) -> Self {
-        Self { inner, unanswered: AtomicUsize::new(0) }
+        Self {
+            inner,
+            unanswered: AtomicUsize::new(0),
+        }
     }
 
     /// Makes a call that creates something. It stays counted if it times out or the caller is dropped.
-    async fn making(&self, op: &'static str, target: &str, call: impl Future<Output = Result<()>>) -> Result<()> {
+    async fn making(
+        &self,
+        op: &'static str,
+        target: &str,
+        call: impl Future<Output = Result<()>>,
+    ) -> Result<()> {
         self.unanswered.fetch_add(1, Ordering::Relaxed);
         let made = limited(LONG, op, target, call).await;
         if !made.as_ref().is_err_and(|e| e.is(Fault::Late)) {
@@ -50,12 +59,32 @@ impl Deadline {
 ///
 /// # Errors
 /// The errors of the call, and [`Fault::Late`].
-pub async fn limited<T>(limit: Duration, op: &'static str, target: &str, call: impl Future<Output = Result<T>>) -> Result<T> {
+pub async fn limited<T>(
+    limit: Duration,
+    op: &'static str,
+    target: &str,
+    call: impl Future<Output = Result<T>>,
+) -> Result<T> {
     let ended = timeout(limit, call).await.unwrap_or_else(|_| {
         let said = format!("no answer from the engine in {}", human(extended(limit)));
-        Err(RuntimeError { op, target: target.to_owned(), said, fault: Fault::Late })
+        Err(RuntimeError {
+            op,
+            target: target.to_owned(),
+            said,
+            fault: Fault::Late,
+        })
     });
-    ended.map_err(|e| if e.op.is_empty() { RuntimeError { op, target: target.to_owned(), ..e } } else { e })
+    ended.map_err(|e| {
+        if e.op.is_empty() {
+            RuntimeError {
+                op,
+                target: target.to_owned(),
+                ..e
+            }
+        } else {
+            e
+        }
+    })
 }
 
 /// Implements the calls that only have a limit: which one, and the action and the object for errors.

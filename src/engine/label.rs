@@ -34,7 +34,10 @@ pub const PLAN: &str = "io.joinder.plan";
 pub const VARIANT: &str = "io.joinder.variant";
 
 /// The labels that kind and kinder search for: the cluster's name and the role, with their old and new keys.
-const KINDS: [(&str, &str); 2] = [("io.x-k8s.kind.cluster", "io.x-k8s.kind.role"), ("io.k8s.sigs.kind.cluster", "io.k8s.sigs.kind.role")];
+const KINDS: [(&str, &str); 2] = [
+    ("io.x-k8s.kind.cluster", "io.x-k8s.kind.role"),
+    ("io.k8s.sigs.kind.cluster", "io.k8s.sigs.kind.role"),
+];
 
 /// Labels in the engine's format, sorted.
 pub type Labels = BTreeMap<String, String>;
@@ -50,12 +53,18 @@ pub enum Lifetime {
 
 /// Labels from their keys and values.
 pub fn of<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
-    pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
+    pairs
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .into()
 }
 
 /// The labels of everything in one run and cluster.
 pub fn common(run: &str, cluster: &str, lifetime: Lifetime) -> Labels {
-    let mut labels = of([(RUN, run), (CLUSTER, cluster), (CREATED, &Stamp::now().wall.to_string())]);
+    let mut labels = of([
+        (RUN, run),
+        (CLUSTER, cluster),
+        (CREATED, &Stamp::now().wall.to_string()),
+    ]);
     if lifetime == Lifetime::Process {
         labels.insert(OWNER.to_owned(), Owner::current().to_string());
         labels.extend(machine_fingerprint().map(|machine| (MACHINE.to_owned(), machine)));
@@ -87,7 +96,18 @@ mod tests {
     #[test]
     fn what_kind_looks_for_is_on_it_under_both_names() {
         let labels = with_kinds(Labels::new(), "a", "worker");
-        let wanted = ["io.k8s.sigs.kind.cluster=a", "io.k8s.sigs.kind.role=worker", "io.x-k8s.kind.cluster=a", "io.x-k8s.kind.role=worker"];
-        assert_eq!(labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>(), wanted);
+        let wanted = [
+            "io.k8s.sigs.kind.cluster=a",
+            "io.k8s.sigs.kind.role=worker",
+            "io.x-k8s.kind.cluster=a",
+            "io.x-k8s.kind.role=worker",
+        ];
+        assert_eq!(
+            labels
+                .iter()
+                .map(|(key, value)| format!("{key}={value}"))
+                .collect::<Vec<_>>(),
+            wanted
+        );
     }
 }

@@ -15,5 +15,8 @@ pub mod ownership;
 #[path = "../../tests/engine/support/engine.rs"]
 pub mod fake;
 
-pub use api::{Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pieces, Pulling, Runtime, RuntimeError, Volume};
+pub use api::{
+    Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pieces, Pulling,
+    Runtime, RuntimeError, Volume,
+};
 pub use archive::{Archive, Tar};

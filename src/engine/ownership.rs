@@ -13,9 +13,15 @@ const STOPPED_STATES: [&str; 4] = ["created", "exited", "stopped", "dead"];
 pub fn owner_liveness(labels: &Labels, containers: &[Container]) -> Option<Liveness> {
     let owner = labels.get(label::OWNER)?;
     let is_active = |container: &Container| !STOPPED_STATES.contains(&container.state.as_str());
-    let has_active_container = containers.iter().filter(|container| container.labels.get(label::OWNER) == Some(owner)).any(is_active);
+    let has_active_container = containers
+        .iter()
+        .filter(|container| container.labels.get(label::OWNER) == Some(owner))
+        .any(is_active);
 
-    let machine = Machine { fingerprint: machine_fingerprint(), boot_time: boot_time() };
+    let machine = Machine {
+        fingerprint: machine_fingerprint(),
+        boot_time: boot_time(),
+    };
     Some(machine.judge_owner(owner, labels, has_active_container))
 }
 
@@ -27,22 +33,34 @@ struct Machine {
 
 impl Machine {
     fn judge_owner(&self, owner: &str, labels: &Labels, has_active_container: bool) -> Liveness {
-        let Ok(owner) = owner.parse::<Owner>() else { return Liveness::Unknown(Uncertainty::Unidentified) };
-        let is_same_machine = labels.get(label::MACHINE).zip(self.fingerprint.as_ref()).map(|(theirs, ours)| theirs == ours);
+        let Ok(owner) = owner.parse::<Owner>() else {
+            return Liveness::Unknown(Uncertainty::Unidentified);
+        };
+        let is_same_machine = labels
+            .get(label::MACHINE)
+            .zip(self.fingerprint.as_ref())
+            .map(|(theirs, ours)| theirs == ours);
 
         // A clone may have our fingerprint, so the rest must fit a restart too, which stops all containers.
-        let has_restarted = is_same_machine == Some(true) && self.has_booted_after(labels) && !has_active_container;
+        let has_restarted =
+            is_same_machine == Some(true) && self.has_booted_after(labels) && !has_active_container;
         match owner.liveness() {
             Liveness::Unknown(Uncertainty::OtherKernel) if has_restarted => Liveness::Ended,
             // Virtual machines that are resumed from one snapshot share their boot id.
-            Liveness::Ended if is_same_machine == Some(false) => Liveness::Unknown(Uncertainty::OtherKernel),
+            Liveness::Ended if is_same_machine == Some(false) => {
+                Liveness::Unknown(Uncertainty::OtherKernel)
+            }
             liveness => liveness,
         }
     }
 
     fn has_booted_after(&self, labels: &Labels) -> bool {
-        let created = labels.get(label::CREATED).and_then(|time| time.parse::<Timestamp>().ok());
-        created.zip(self.boot_time).is_some_and(|(created, booted)| created < booted)
+        let created = labels
+            .get(label::CREATED)
+            .and_then(|time| time.parse::<Timestamp>().ok());
+        created
+            .zip(self.boot_time)
+            .is_some_and(|(created, booted)| created < booted)
     }
 }
 
@@ -56,12 +74,17 @@ mod tests {
     const UNKNOWN: Liveness = Liveness::Unknown(Uncertainty::OtherKernel);
 
     fn machine(fingerprint: Option<&str>) -> Machine {
-        Machine { fingerprint: fingerprint.map(str::to_owned), boot_time: BOOT.parse().ok() }
+        Machine {
+            fingerprint: fingerprint.map(str::to_owned),
+            boot_time: BOOT.parse().ok(),
+        }
     }
 
     fn labels(fingerprint: Option<&str>, created: &str) -> Labels {
         let mut labels = label::of([(label::CREATED, created)]);
-        labels.extend(fingerprint.map(|fingerprint| (label::MACHINE.to_owned(), fingerprint.to_owned())));
+        labels.extend(
+            fingerprint.map(|fingerprint| (label::MACHINE.to_owned(), fingerprint.to_owned())),
+        );
         labels
     }
 
@@ -76,8 +99,12 @@ mod tests {
             (Some("a"), None, BEFORE_BOOT, false, UNKNOWN),
             (None, None, BEFORE_BOOT, false, UNKNOWN),
         ] {
-            let judged = machine(ours).judge_owner("1@1@00000000@1", &labels(theirs, created), is_active);
-            assert_eq!(judged, liveness, "{ours:?} {theirs:?} {created} {is_active}");
+            let judged =
+                machine(ours).judge_owner("1@1@00000000@1", &labels(theirs, created), is_active);
+            assert_eq!(
+                judged, liveness,
+                "{ours:?} {theirs:?} {created} {is_active}"
+            );
         }
     }
 
@@ -87,8 +114,16 @@ mod tests {
         let (_, rest) = current.split_once('@').expect("several parts");
         let ended = format!("{}@{rest}", i32::MAX);
 
-        for (theirs, liveness) in [(None, Liveness::Ended), (Some("a"), Liveness::Ended), (Some("b"), UNKNOWN)] {
-            assert_eq!(machine(Some("a")).judge_owner(&ended, &labels(theirs, AFTER_BOOT), true), liveness, "{theirs:?}");
+        for (theirs, liveness) in [
+            (None, Liveness::Ended),
+            (Some("a"), Liveness::Ended),
+            (Some("b"), UNKNOWN),
+        ] {
+            assert_eq!(
+                machine(Some("a")).judge_owner(&ended, &labels(theirs, AFTER_BOOT), true),
+                liveness,
+                "{theirs:?}"
+            );
         }
     }
 }

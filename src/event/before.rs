@@ -65,13 +65,22 @@ pub struct Limits {
 impl Default for Limits {
     /// kubeadm's defaults (`app/constants/constants.go`).
     fn default() -> Self {
-        Self { etcd_api_call: Duration::from_mins(2), tls_bootstrap: Duration::from_mins(5), discovery: Duration::from_mins(5) }
+        Self {
+            etcd_api_call: Duration::from_mins(2),
+            tls_bootstrap: Duration::from_mins(5),
+            discovery: Duration::from_mins(5),
+        }
     }
 }
 
 impl fmt::Display for Before {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} voter{}", self.voters, if self.voters == 1 { "" } else { "s" })?;
+        write!(
+            f,
+            "{} voter{}",
+            self.voters,
+            if self.voters == 1 { "" } else { "s" }
+        )?;
         if self.down > 0 {
             write!(f, ", {} down", self.down)?;
         }
@@ -81,13 +90,23 @@ impl fmt::Display for Before {
         match self.own {
             Own::Nothing => {}
             Own::Unstarted => write!(f, ", an unnamed learner left by the joining node")?,
-            Own::Wiped { learner, followed, in_sync } => {
-                let word = |known: Option<bool>, yes: &'static str, no: &'static str| known.map_or("", |is| if is { yes } else { no });
+            Own::Wiped {
+                learner,
+                followed,
+                in_sync,
+            } => {
+                let word = |known: Option<bool>, yes: &'static str, no: &'static str| {
+                    known.map_or("", |is| if is { yes } else { no })
+                };
                 write!(
                     f,
                     ", a {} left by the joining node whose data is lost{}{}",
                     if learner { "named learner" } else { "voter" },
-                    word(followed, ", known to the leader", ", from an earlier leader's term"),
+                    word(
+                        followed,
+                        ", known to the leader",
+                        ", from an earlier leader's term"
+                    ),
                     word(in_sync.filter(|_| learner), ", in sync", ", behind"),
                 )?;
             }
@@ -96,7 +115,16 @@ impl fmt::Display for Before {
             write!(f, ", alarm NOSPACE")?;
         }
         if self.joiners > 1 {
-            write!(f, ", {} join {}", self.joiners, if self.at_once { "in parallel" } else { "one after the other" })?;
+            write!(
+                f,
+                ", {} join {}",
+                self.joiners,
+                if self.at_once {
+                    "in parallel"
+                } else {
+                    "one after the other"
+                }
+            )?;
         }
         Ok(())
     }

@@ -66,7 +66,12 @@ impl Bus {
 
     /// Publishes that work on a node or cluster has just ended.
     pub fn worked(&self, work: Work, on: &str, began: Stamp) {
-        self.publish(Event::Worked { work, on: on.to_owned(), began, took: Stamp::now().since(began) });
+        self.publish(Event::Worked {
+            work,
+            on: on.to_owned(),
+            began,
+            took: Stamp::now().since(began),
+        });
     }
 
     /// Publishes an event and reads the resulting state before another event can change it. `read` must not use the bus.
@@ -102,14 +107,23 @@ impl Stream {
     fn publish(&mut self, mut waiting: VecDeque<Event>) {
         while let Some(event) = waiting.pop_front() {
             self.seq += 1;
-            let entry = Entry { seq: self.seq, at: Stamp::now(), event };
+            let entry = Entry {
+                seq: self.seq,
+                at: Stamp::now(),
+                event,
+            };
             waiting.extend(self.state.apply(&entry));
             let state = &self.state;
-            self.watchers.retain_mut(|watcher| watcher(&entry, state).map(|follow| waiting.extend(follow)).is_some());
+            self.watchers.retain_mut(|watcher| {
+                watcher(&entry, state)
+                    .map(|follow| waiting.extend(follow))
+                    .is_some()
+            });
 
             if !self.listeners.is_empty() {
                 let entry = entry.masked();
-                self.listeners.retain(|listener| listener.send(entry.clone()).is_ok());
+                self.listeners
+                    .retain(|listener| listener.send(entry.clone()).is_ok());
             }
         }
     }
@@ -151,18 +165,43 @@ mod tests {
             left -= 1;
             (left >= 0 && matches!(entry.event, Event::Etcd { .. })).then(|| vec![note("seen")])
         }));
-        let member = Member { id: MemberId(1), name: "a".into(), ..Member::default() };
-        let sample =
-            EtcdSample { seen: Stamp::now(), members: Some(vec![member]), status: None, error: None, gap_ms: None, looks: 1, missed: 0 };
-        assert_eq!(bus.publish(Event::Etcd { node: "a".into(), sample }), 1);
-        assert_eq!(bus.publish(note("later")), 5, "founded, started, and the watcher's event");
+        let member = Member {
+            id: MemberId(1),
+            name: "a".into(),
+            ..Member::default()
+        };
+        let sample = EtcdSample {
+            seen: Stamp::now(),
+            members: Some(vec![member]),
+            status: None,
+            error: None,
+            gap_ms: None,
+            looks: 1,
+            missed: 0,
+        };
+        assert_eq!(
+            bus.publish(Event::Etcd {
+                node: "a".into(),
+                sample
+            }),
+            1
+        );
+        assert_eq!(
+            bus.publish(note("later")),
+            5,
+            "founded, started, and the watcher's event"
+        );
         bus.close();
         let mut words = Vec::new();
         while let Some(entry) = events.recv().await {
             words.push(match entry.event {
                 Event::Member { moment, .. } => format!("{moment:?}"),
                 Event::Note { text } => text,
-                other => format!("{other:?}").split(' ').next().unwrap_or_default().to_owned(),
+                other => format!("{other:?}")
+                    .split(' ')
+                    .next()
+                    .unwrap_or_default()
+                    .to_owned(),
             });
         }
         assert_eq!(words, ["Etcd", "Founded", "Started", "seen", "later"]);
@@ -174,14 +213,25 @@ mod tests {
         let bus = Bus::new();
         let mut events = bus.subscribe();
         bus.watch(Box::new(|entry, _| {
-            let Event::KubeadmStarted { argv, .. } = &entry.event else { return None };
-            Some(vec![note(&format!("{} is the original: {}", argv[0], argv[0] == TOKEN))])
+            let Event::KubeadmStarted { argv, .. } = &entry.event else {
+                return None;
+            };
+            Some(vec![note(&format!(
+                "{} is the original: {}",
+                argv[0],
+                argv[0] == TOKEN
+            ))])
         }));
 
-        bus.publish(Event::KubeadmStarted { node: "a".into(), argv: vec![TOKEN.into()] });
+        bus.publish(Event::KubeadmStarted {
+            node: "a".into(),
+            argv: vec![TOKEN.into()],
+        });
 
         let mut next = || events.try_recv().expect("an event").event;
         assert!(matches!(next(), Event::KubeadmStarted { argv, .. } if argv == ["[redacted]"]));
-        assert!(matches!(next(), Event::Note { text } if text == "[redacted] is the original: true"));
+        assert!(
+            matches!(next(), Event::Note { text } if text == "[redacted] is the original: true")
+        );
     }
 }

@@ -9,7 +9,11 @@ use crate::sys::clock::Stamp;
 
 /// A fact that a task is judged by.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "found", rename_all = "kebab-case", rename_all_fields = "snake_case")]
+#[serde(
+    tag = "found",
+    rename_all = "kebab-case",
+    rename_all_fields = "snake_case"
+)]
 pub enum Evidence {
     /// `joins: oracle`: the state before the joins, from which their result is predicted.
     Prediction {

@@ -6,7 +6,11 @@ use crate::sys::clock::Stamp;
 
 /// A step in the life of a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "is", rename_all = "kebab-case", rename_all_fields = "snake_case")]
+#[serde(
+    tag = "is",
+    rename_all = "kebab-case",
+    rename_all_fields = "snake_case"
+)]
 pub enum FaultMoment {
     /// It waits for its trigger.
     Armed,

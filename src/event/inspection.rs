@@ -137,7 +137,10 @@ impl Content {
     /// The fingerprints of the public keys in it.
     pub fn public_keys(&self) -> BTreeSet<String> {
         match self {
-            Self::Certificates(all) => all.iter().map(|certificate| certificate.public_key.clone()).collect(),
+            Self::Certificates(all) => all
+                .iter()
+                .map(|certificate| certificate.public_key.clone())
+                .collect(),
             Self::PrivateKey(Some(key)) | Self::PublicKey(key) => [key.clone()].into(),
             _ => BTreeSet::new(),
         }
@@ -274,14 +277,21 @@ pub const SHARED_KEYS: [&str; 8] = [
 /// The folder of the manifests of static pods.
 pub const MANIFESTS: &str = "/etc/kubernetes/manifests";
 /// The kubelet's configuration, and the part of it that belongs to one node.
-pub const KUBELET_CONFIGS: [&str; 2] = ["/var/lib/kubelet/config.yaml", "/var/lib/kubelet/instance-config.yaml"];
+pub const KUBELET_CONFIGS: [&str; 2] = [
+    "/var/lib/kubelet/config.yaml",
+    "/var/lib/kubelet/instance-config.yaml",
+];
 /// The kubelet's flags.
 pub const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 
 impl Inspection {
     /// The document in the file with this path.
     pub fn document(&self, path: &str) -> Option<&Value> {
-        if let Content::Document(document) = &self.files.get(path)?.content { Some(document) } else { None }
+        if let Content::Document(document) = &self.files.get(path)?.content {
+            Some(document)
+        } else {
+            None
+        }
     }
 
     /// The certificates in the file with this path; none if there is no such file.

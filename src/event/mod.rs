@@ -27,11 +27,14 @@ pub use fault::{EtcdCall, FaultMoment};
 pub use inspection::{Collected, Inspection, NotCollected};
 pub use node::{NodeChange, Role};
 pub use notice::{EtcdWord, Notice};
-pub use observation::{EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage, address_of, describe_members};
+pub use observation::{
+    EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage, address_of, describe_members,
+};
 pub use span::SpanKind;
 pub use state::{
-    Activity, Calls, Case, CaseEnd, Client, ClusterState, Down, Fault, Faults, Held, History, KeptCall, KubeadmRun, LeaderTerm, Life,
-    Measure, NodeState, Noise, Passage, Probe, Register, RegisterCall, Seen, Shown, Sight, Since, State, Step, Stretch, Task, TaskState,
+    Activity, Calls, Case, CaseEnd, Client, ClusterState, Down, Fault, Faults, Held, History,
+    KeptCall, KubeadmRun, LeaderTerm, Life, Measure, NodeState, Noise, Passage, Probe, Register,
+    RegisterCall, Seen, Shown, Sight, Since, State, Step, Stretch, Task, TaskState,
 };
 pub use verdict::{Judgement, Outcome, StepFailure, Verdict};
 pub use what::{CasePlan, Entry, Event, Moment, TaskPlan, UsedImage, Work};

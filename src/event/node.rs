@@ -26,7 +26,9 @@ impl Role {
 
     /// The role for a label's value or a part of a name.
     pub fn of(word: &str) -> Option<Self> {
-        [Self::ControlPlane, Self::Worker, Self::Etcd].into_iter().find(|role| role.as_str() == word)
+        [Self::ControlPlane, Self::Worker, Self::Etcd]
+            .into_iter()
+            .find(|role| role.as_str() == word)
     }
 }
 

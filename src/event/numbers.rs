@@ -24,9 +24,15 @@ pub struct Write {
 /// The `n`th write of the writer on `node`; `index` is the writer's number.
 pub fn write(node: &str, index: u64, n: u64) -> Write {
     if n.is_multiple_of(SHARED) {
-        return Write { key: register(n / SHARED), value: n * WRITERS + index % WRITERS };
+        return Write {
+            key: register(n / SHARED),
+            value: n * WRITERS + index % WRITERS,
+        };
     }
-    Write { key: format!("{}{n}", own(node)), value: n }
+    Write {
+        key: format!("{}{n}", own(node)),
+        value: n,
+    }
 }
 
 /// The key of a register; `n` is taken modulo the number of registers.
@@ -58,7 +64,10 @@ pub fn stored(value: u64, size: usize) -> String {
 
 /// The number in a stored value; `None` if joinder did not write it.
 pub fn read(stored: &[u8]) -> Option<u64> {
-    let end = stored.iter().position(|byte| !byte.is_ascii_digit()).unwrap_or(stored.len());
+    let end = stored
+        .iter()
+        .position(|byte| !byte.is_ascii_digit())
+        .unwrap_or(stored.len());
     std::str::from_utf8(&stored[..end]).ok()?.parse().ok()
 }
 
@@ -68,18 +77,48 @@ mod tests {
 
     #[test]
     fn registers_are_shared_and_their_values_are_not() {
-        let keys: Vec<String> = (0..25).map(|n| write("cp-1", 1, n).key).filter(|key| is_register(key)).collect();
-        assert_eq!(keys, ["register/0", "register/1", "register/2", "register/3", "register/0"]);
-        assert_eq!(write("cp-2", 2, 10), Write { key: "register/2".into(), value: 10_002 });
+        let keys: Vec<String> = (0..25)
+            .map(|n| write("cp-1", 1, n).key)
+            .filter(|key| is_register(key))
+            .collect();
+        assert_eq!(
+            keys,
+            [
+                "register/0",
+                "register/1",
+                "register/2",
+                "register/3",
+                "register/0"
+            ]
+        );
+        assert_eq!(
+            write("cp-2", 2, 10),
+            Write {
+                key: "register/2".into(),
+                value: 10_002
+            }
+        );
         assert_eq!(origin(10_002), (2, 10));
-        assert_eq!(write("cp-2", 2, 11), Write { key: "own/cp-2/11".into(), value: 11 });
+        assert_eq!(
+            write("cp-2", 2, 11),
+            Write {
+                key: "own/cp-2/11".into(),
+                value: 11
+            }
+        );
     }
 
     #[test]
     fn what_is_stored_is_as_long_as_wanted_and_can_be_read() {
         assert_eq!(stored(7, 5), "7 ...");
         assert_eq!(stored(123_456, 2), "123456 ");
-        for (text, value) in [("7 ...", Some(7)), ("42", Some(42)), ("", None), ("x7", None), ("99999999999999999999", None)] {
+        for (text, value) in [
+            ("7 ...", Some(7)),
+            ("42", Some(42)),
+            ("", None),
+            ("x7", None),
+            ("99999999999999999999", None),
+        ] {
             assert_eq!(read(text.as_bytes()), value, "{text}");
         }
     }

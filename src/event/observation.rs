@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 use crate::sys::clock::Stamp;
 
 /// An etcd member id; shown and written in hexadecimal as etcd does.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(into = "String", try_from = "String")]
 pub struct MemberId(pub u64);
 
@@ -60,18 +62,27 @@ impl Member {
 
     /// Whether one of its peer URLs has this address.
     pub fn is_at(&self, address: Ipv4Addr) -> bool {
-        self.peer_urls.iter().any(|url| address_of(url) == Some(address))
+        self.peer_urls
+            .iter()
+            .any(|url| address_of(url) == Some(address))
     }
 
     /// A node's member in a list: by its peer address, because a member can have any name. If no member has that address, by the name
     /// of the node's container.
     pub fn of_node<'a>(members: &'a [Self], node: &str, address: Ipv4Addr) -> Option<&'a Self> {
-        members.iter().find(|member| member.is_at(address)).or_else(|| members.iter().find(|member| member.name == node))
+        members
+            .iter()
+            .find(|member| member.is_at(address))
+            .or_else(|| members.iter().find(|member| member.name == node))
     }
 
     /// Its name, or its id while it has none.
     pub fn label(&self) -> String {
-        if self.started() { self.name.clone() } else { self.id.to_string() }
+        if self.started() {
+            self.name.clone()
+        } else {
+            self.id.to_string()
+        }
     }
 }
 
@@ -79,7 +90,11 @@ impl Member {
 pub fn describe_members(list: &[Member]) -> String {
     let one = |member: &Member| {
         let kind = if member.learner { "learner" } else { "voter" };
-        let state = if member.started() { "" } else { ", not started" };
+        let state = if member.started() {
+            ""
+        } else {
+            ", not started"
+        };
         format!("{} ({kind}{state})", member.label())
     };
     list.iter().map(one).collect::<Vec<_>>().join(", ")
@@ -137,8 +152,21 @@ pub struct EtcdSample {
 impl EtcdSample {
     /// Whether `self` shows a reader something new after `before`. Changed indexes and sizes alone do not count.
     pub fn differs(&self, before: &Self) -> bool {
-        let essence = |s: &Self| s.status.as_ref().map(|t| (t.id, t.leader, t.term, t.learner, t.version.clone(), t.errors.clone()));
-        self.members != before.members || essence(self) != essence(before) || self.error.is_some() != before.error.is_some()
+        let essence = |s: &Self| {
+            s.status.as_ref().map(|t| {
+                (
+                    t.id,
+                    t.leader,
+                    t.term,
+                    t.learner,
+                    t.version.clone(),
+                    t.errors.clone(),
+                )
+            })
+        };
+        self.members != before.members
+            || essence(self) != essence(before)
+            || self.error.is_some() != before.error.is_some()
     }
 }
 
@@ -204,7 +232,10 @@ mod tests {
     fn member_ids_are_hexadecimal_both_ways() {
         let json = serde_json::to_string(&MemberId(0x1bcb_1605_85bc_8a70)).expect("json");
         assert_eq!(json, "\"1bcb160585bc8a70\"");
-        assert_eq!(serde_json::from_str::<MemberId>(&json).expect("back"), MemberId(0x1bcb_1605_85bc_8a70));
+        assert_eq!(
+            serde_json::from_str::<MemberId>(&json).expect("back"),
+            MemberId(0x1bcb_1605_85bc_8a70)
+        );
     }
 
     #[test]
@@ -212,7 +243,11 @@ mod tests {
         let sample = |index, learner| EtcdSample {
             seen: Stamp::now(),
             members: None,
-            status: Some(MemberStatus { index, learner, ..Default::default() }),
+            status: Some(MemberStatus {
+                index,
+                learner,
+                ..Default::default()
+            }),
             error: None,
             gap_ms: None,
             looks: 1,

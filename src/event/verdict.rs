@@ -107,7 +107,14 @@ impl Judgement {
     /// The verdict on an invariant in a record of joinder 0.2.0 or older: what such a record lacks is not applicable.
     #[must_use]
     pub fn of_old_record(self) -> Self {
-        if self.verdict == Verdict::Inconclusive { Self { verdict: Verdict::NotApplicable, ..self } } else { self }
+        if self.verdict == Verdict::Inconclusive {
+            Self {
+                verdict: Verdict::NotApplicable,
+                ..self
+            }
+        } else {
+            self
+        }
     }
 
     /// The key of the expectation: the name without the node or member that may follow.

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    ClientCall, Collected, EtcdCall, EtcdMetrics, EtcdSample, Evidence, FaultMoment, Inspection, Judgement, MemberId, NodeChange, Notice,
-    Outcome, Role, SpanKind, Usage,
+    ClientCall, Collected, EtcdCall, EtcdMetrics, EtcdSample, Evidence, FaultMoment, Inspection,
+    Judgement, MemberId, NodeChange, Notice, Outcome, Role, SpanKind, Usage,
 };
 use crate::sys::clock::Stamp;
 
@@ -27,7 +27,11 @@ pub struct Entry {
 
 /// Something that happened.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(tag = "type", rename_all = "kebab-case", rename_all_fields = "snake_case")]
+#[serde(
+    tag = "type",
+    rename_all = "kebab-case",
+    rename_all_fields = "snake_case"
+)]
 pub enum Event {
     /// The first event.
     RunStarted {
@@ -344,7 +348,9 @@ impl Event {
     /// Does etcd begin again, with other members and revisions?
     pub fn begins_cluster(&self) -> bool {
         match self {
-            Self::KubeadmStarted { argv, .. } => argv.get(1).is_some_and(|command| command == "init"),
+            Self::KubeadmStarted { argv, .. } => {
+                argv.get(1).is_some_and(|command| command == "init")
+            }
             Self::Restored {} => true,
             _ => false,
         }
@@ -462,7 +468,10 @@ pub enum Work {
 impl Work {
     /// Whether it applies to the whole cluster and not to one node.
     pub fn is_of_cluster(self) -> bool {
-        matches!(self, Self::CreateNodes | Self::Joins | Self::Ready | Self::Backup | Self::Delete)
+        matches!(
+            self,
+            Self::CreateNodes | Self::Joins | Self::Ready | Self::Backup | Self::Delete
+        )
     }
 }
 

@@ -65,14 +65,35 @@ impl<'a> Ask<'a> {
 
     /// Publishes evidence, which the verdicts are based on.
     pub(super) fn publish(&self, evidence: Evidence) {
-        self.world.events.publish(Event::Evidence { index: self.task, evidence: evidence.clone() });
+        self.world.events.publish(Event::Evidence {
+            index: self.task,
+            evidence: evidence.clone(),
+        });
         self.evidence.borrow_mut().push(evidence);
     }
 
     /// Samples until `enough` returns true or the time is up; returns the last sample. Everything until then counts as part of the task.
-    pub(super) async fn until<T>(&self, limit: Duration, sample: impl AsyncFnMut() -> T, enough: impl Fn(&T) -> bool) -> T {
-        let limit = if self.failed { limit.min(ANSWER) } else { limit };
-        let last = last_seen(&Patience { limit, every: EVERY, stop: self.stop.soft.clone() }, sample, &enough).await;
+    pub(super) async fn until<T>(
+        &self,
+        limit: Duration,
+        sample: impl AsyncFnMut() -> T,
+        enough: impl Fn(&T) -> bool,
+    ) -> T {
+        let limit = if self.failed {
+            limit.min(ANSWER)
+        } else {
+            limit
+        };
+        let last = last_seen(
+            &Patience {
+                limit,
+                every: EVERY,
+                stop: self.stop.soft.clone(),
+            },
+            sample,
+            &enough,
+        )
+        .await;
         if self.stop.soft.is_cancelled() && !enough(&last) {
             self.interrupted.set(true);
         }
@@ -82,29 +103,44 @@ impl<'a> Ask<'a> {
 
     /// Waits until `holds` returns true or the time is up.
     pub(super) async fn until_seen(&self, limit: Duration, holds: impl Fn(&Seen<'_>) -> bool) {
-        self.until(limit, async || self.seen(&holds), |holds| *holds).await;
+        self.until(limit, async || self.seen(&holds), |holds| *holds)
+            .await;
     }
 
     /// Reads what was seen so far. `read` must be fast, because it blocks all events.
     pub(crate) fn seen<T>(&self, read: impl FnOnce(&Seen<'_>) -> T) -> T {
-        self.world.events.state(|state| self.by(&state.cluster, Stamp::now(), read))
+        self.world
+            .events
+            .state(|state| self.by(&state.cluster, Stamp::now(), read))
     }
 
     /// Ends the time after the step: the verdicts are based on what was seen until then.
     /// `None` if the stop ended a wait early: the cluster might still have reached the expected state.
     pub(crate) async fn end<T>(self, read: impl FnOnce(&Seen<'_>) -> T) -> Option<T> {
         // the parts of a join are published slightly after the node is Ready
-        self.until_seen(SPANS, |seen| explained(seen.state, seen.window)).await;
+        self.until_seen(SPANS, |seen| explained(seen.state, seen.window))
+            .await;
         if self.interrupted.get() {
             return None;
         }
         if self.seen(|seen| failed(seen).next().is_some()) {
-            self.publish(Evidence::Members { members: self.members().await });
+            self.publish(Evidence::Members {
+                members: self.members().await,
+            });
         }
-        let window = Evidence::Window { only: None, to: self.to.get() };
-        let window = Event::Evidence { index: self.task, evidence: window };
+        let window = Evidence::Window {
+            only: None,
+            to: self.to.get(),
+        };
+        let window = Event::Evidence {
+            index: self.task,
+            evidence: window,
+        };
         // a copy, because some verdicts take seconds
-        let state = self.world.events.publish_and_read(window, |state| state.cluster.clone());
+        let state = self
+            .world
+            .events
+            .publish_and_read(window, |state| state.cluster.clone());
         Some(self.by(&state, self.to.get(), read))
     }
 
@@ -113,7 +149,10 @@ impl<'a> Ask<'a> {
             state,
             topology: &self.world.topology,
             versions: (self.world.kubernetes(), self.world.images.etcd.as_deref()),
-            window: Window { from: self.began, to },
+            window: Window {
+                from: self.began,
+                to,
+            },
             ended: self.ended,
             evidence: &self.evidence.borrow(),
         })
@@ -122,21 +161,30 @@ impl<'a> Ask<'a> {
     /// The Node objects from an API server.
     pub(super) async fn ready_nodes(&self) -> Result<Readiness, String> {
         let cluster = self.world.cluster().map_err(|e| e.to_string())?;
-        cluster.ready_nodes().await.map(|(ready, waiting)| Readiness { ready, waiting })
+        cluster
+            .ready_nodes()
+            .await
+            .map(|(ready, waiting)| Readiness { ready, waiting })
     }
 
     /// Publishes how long something took since the end of the step.
     pub(super) fn worked(&self, work: Work) {
-        self.world.events.worked(work, &self.world.topology.name, self.ended);
+        self.world
+            .events
+            .worked(work, &self.world.topology.name, self.ended);
     }
 
     /// The list from the first voter that answers; learners and stopped members do not.
     pub(super) async fn members(&self) -> Result<Vec<Member>, String> {
-        self.first_answer(async |node| member_list(node, ANSWER).await).await
+        self.first_answer(async |node| member_list(node, ANSWER).await)
+            .await
     }
 
     /// The first answer of a node with an etcd member.
-    pub(super) async fn first_answer<T>(&self, ask: impl AsyncFn(&Node) -> Result<T, String>) -> Result<T, String> {
+    pub(super) async fn first_answer<T>(
+        &self,
+        ask: impl AsyncFn(&Node) -> Result<T, String>,
+    ) -> Result<T, String> {
         let cluster = self.world.cluster().map_err(|e| e.to_string())?;
         let mut why = Vec::new();
         for node in cluster.with_member() {

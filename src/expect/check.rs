@@ -43,7 +43,11 @@ impl<'f> Check<'_, 'f> {
     }
 
     fn at(&mut self, path: Path) -> Check<'_, 'f> {
-        Check { path, findings: self.findings, ..*self }
+        Check {
+            path,
+            findings: self.findings,
+            ..*self
+        }
     }
 
     /// Reports a mistake.
@@ -66,15 +70,27 @@ impl<'f> Check<'_, 'f> {
     /// Reports a mistake if the load of joinder's own clients is disabled.
     pub(crate) fn needs_load(&mut self) {
         if self.load.off {
-            self.wrong_with("this is judged by the requests of joinder's test clients, but `load` is `off`", "remove `off` from `load`");
+            self.wrong_with(
+                "this is judged by the requests of joinder's test clients, but `load` is `off`",
+                "remove `off` from `load`",
+            );
         }
     }
 
     /// Does this select exactly one node? Reports a mistake otherwise.
     pub(crate) fn one_node(&mut self, pick: &Pick) -> bool {
-        let meant = look_up(&Selector(vec![pick.clone()]), self.nodes, Empty::Never, &self.path, self.findings);
+        let meant = look_up(
+            &Selector(vec![pick.clone()]),
+            self.nodes,
+            Empty::Never,
+            &self.path,
+            self.findings,
+        );
         if meant.unknown || meant.nodes.len() > 1 {
-            self.wrong_with(format!("`{pick}` does not select exactly one node"), format!("nodes: {}", self.nodes.words()));
+            self.wrong_with(
+                format!("`{pick}` does not select exactly one node"),
+                format!("nodes: {}", self.nodes.words()),
+            );
         }
         meant.nodes.len() == 1
     }

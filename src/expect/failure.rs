@@ -30,13 +30,25 @@ pub struct Failure {
 impl Failure {
     /// A failure of the step.
     pub fn of_step(failure: &StepFailure) -> Self {
-        Self { part: FailedPart::Step, node: failure.node.clone(), text: failure.reason.clone() }
+        Self {
+            part: FailedPart::Step,
+            node: failure.node.clone(),
+            text: failure.reason.clone(),
+        }
     }
 
     /// One failure for each of these verdicts that has failed.
     pub fn of_verdicts(part: FailedPart, judgements: &[Judgement]) -> Vec<Self> {
-        let failed = judgements.iter().filter(|judgement| judgement.verdict == Verdict::Fail);
-        failed.map(|judgement| Self { part, node: None, text: format!("{}: {}", judgement.name, judgement.saw) }).collect()
+        let failed = judgements
+            .iter()
+            .filter(|judgement| judgement.verdict == Verdict::Fail);
+        failed
+            .map(|judgement| Self {
+                part,
+                node: None,
+                text: format!("{}: {}", judgement.name, judgement.saw),
+            })
+            .collect()
     }
 }
 

@@ -75,14 +75,22 @@ impl Joins {
 
         let ends = ends(seen.state, seen.window);
         let mut expected = self.expected_ends(seen);
-        expected.retain(|node, end| ends.get(node.as_str()).is_some_and(|runs| one(Some(&end.fails), runs).0 == Verdict::Pass));
+        expected.retain(|node, end| {
+            ends.get(node.as_str())
+                .is_some_and(|runs| one(Some(&end.fails), runs).0 == Verdict::Pass)
+        });
         expected.into_keys().collect()
     }
 
     /// How joins are to fail, by the name of the node.
     fn expected_ends(&self, seen: &Seen<'_>) -> BTreeMap<String, &JoinEnd> {
-        let Self::These(these) = self else { return BTreeMap::new() };
-        these.iter().map(|(pick, end)| (seen.node(pick), end)).collect()
+        let Self::These(these) = self else {
+            return BTreeMap::new();
+        };
+        these
+            .iter()
+            .map(|(pick, end)| (seen.node(pick), end))
+            .collect()
     }
 
     /// The verdict on each node that was to fail, or whose join has ended.
@@ -92,9 +100,16 @@ impl Joins {
         let residues = seen.residues();
 
         let mut all = Vec::new();
-        for node in expected.keys().filter(|node| !ends.contains_key(node.as_str())) {
+        for node in expected
+            .keys()
+            .filter(|node| !ends.contains_key(node.as_str()))
+        {
             let saw = format!("{node}: no end of a kubeadm join was recorded");
-            all.push(NodeVerdict { node: node.clone(), verdict: Verdict::Inconclusive, saw });
+            all.push(NodeVerdict {
+                node: node.clone(),
+                verdict: Verdict::Inconclusive,
+                saw,
+            });
         }
         for (node, runs) in ends {
             let end = expected.get(node);
@@ -102,12 +117,19 @@ impl Joins {
             let mut saw = format!("{node}: {result}");
             if let Some(expected) = end.and_then(|end| end.residue) {
                 let joined = runs.iter().all(|run| run.passed());
-                let (of_residue, residue) =
-                    if joined { (Verdict::Fail, "none, because it joined".to_owned()) } else { left(expected, residues.get(node)) };
+                let (of_residue, residue) = if joined {
+                    (Verdict::Fail, "none, because it joined".to_owned())
+                } else {
+                    left(expected, residues.get(node))
+                };
                 verdict = verdict.max(of_residue);
                 saw = format!("{saw}; residue of {node}: {residue}");
             }
-            all.push(NodeVerdict { node: node.to_owned(), verdict, saw });
+            all.push(NodeVerdict {
+                node: node.to_owned(),
+                verdict,
+                saw,
+            });
         }
         all
     }
@@ -118,11 +140,29 @@ impl Joins {
         }
 
         let nodes = self.judge_nodes(seen);
-        let verdict = nodes.iter().map(|node| node.verdict).max().unwrap_or(Verdict::Inconclusive);
+        let verdict = nodes
+            .iter()
+            .map(|node| node.verdict)
+            .max()
+            .unwrap_or(Verdict::Inconclusive);
         let each: Vec<&str> = nodes.iter().map(|node| node.saw.as_str()).collect();
-        let saw = if each.is_empty() { "no end of a kubeadm join was recorded".to_owned() } else { each.join("; ") };
-        let evidence = ends(seen.state, seen.window).values().flatten().map(|end| end.seq).collect();
-        Judgement { name: "joins".into(), verdict, wanted: self.describe(), saw, evidence }
+        let saw = if each.is_empty() {
+            "no end of a kubeadm join was recorded".to_owned()
+        } else {
+            each.join("; ")
+        };
+        let evidence = ends(seen.state, seen.window)
+            .values()
+            .flatten()
+            .map(|end| end.seq)
+            .collect();
+        Judgement {
+            name: "joins".into(),
+            verdict,
+            wanted: self.describe(),
+            saw,
+            evidence,
+        }
     }
 }
 
@@ -137,7 +177,10 @@ struct NodeVerdict {
 impl Expectation for Joins {
     fn check(&self, at: &mut Check<'_, '_>) {
         if !matches!(at.step, StepKind::Join(_) | StepKind::Scale) {
-            at.wrong_with("`joins` is about the joins of its own task", "move it to a task with join or scale");
+            at.wrong_with(
+                "`joins` is about the joins of its own task",
+                "move it to a task with join or scale",
+            );
         }
         let these = match self {
             Self::Ok => return,
@@ -145,14 +188,20 @@ impl Expectation for Joins {
             Self::These(these) => these,
         };
         if these.is_empty() {
-            at.wrong_with("`joins` names no node", "write `joins: ok` if all succeed, or `cp3: {fails: TEXT}`");
+            at.wrong_with(
+                "`joins` names no node",
+                "write `joins: ok` if all succeed, or `cp3: {fails: TEXT}`",
+            );
         }
         for (pick, end) in these {
             if at.one_node(pick) && matches!(pick, Pick::First | Pick::ControlPlane(1)) {
                 at.wrong("the first control plane is created by `init` and does not join");
             }
             if end.fails.is_empty() {
-                at.wrong_with(format!("{pick}: every error contains the empty text"), "write a part of kubeadm's error");
+                at.wrong_with(
+                    format!("{pick}: every error contains the empty text"),
+                    "write a part of kubeadm's error",
+                );
             }
         }
     }
@@ -162,15 +211,28 @@ impl Expectation for Joins {
             Self::Ok => "all succeed".into(),
             Self::Oracle => "as the oracle predicts".into(),
             Self::These(these) => {
-                let left = |end: &JoinEnd| end.residue.map(|r| format!(" and leaves {}", r.as_str())).unwrap_or_default();
-                let each = these.iter().map(|(node, end)| format!("{node} fails with {:?}{}", end.fails, left(end)));
-                format!("{}, all others succeed", each.collect::<Vec<_>>().join(", "))
+                let left = |end: &JoinEnd| {
+                    end.residue
+                        .map(|r| format!(" and leaves {}", r.as_str()))
+                        .unwrap_or_default()
+                };
+                let each = these
+                    .iter()
+                    .map(|(node, end)| format!("{node} fails with {:?}{}", end.fails, left(end)));
+                format!(
+                    "{}, all others succeed",
+                    each.collect::<Vec<_>>().join(", ")
+                )
             }
         }
     }
 
     async fn prepare(&self, step: StepKind<'_>, world: &World) -> Option<Evidence> {
-        if *self == Self::Oracle { oracle::prepare(step, world).await } else { None }
+        if *self == Self::Oracle {
+            oracle::prepare(step, world).await
+        } else {
+            None
+        }
     }
 
     async fn gather(&self, ask: &Ask<'_>) {
@@ -184,31 +246,57 @@ impl Expectation for Joins {
         }
         // an added member may still start and get its name after kubeadm has ended
         let sample = async || {
-            ask.publish(Evidence::Members { members: ask.members().await });
+            ask.publish(Evidence::Members {
+                members: ask.members().await,
+            });
             ask.seen(|seen| self.verdict(seen).verdict)
         };
-        ask.until(SETTLE, sample, |verdict| *verdict == Verdict::Pass).await;
+        ask.until(SETTLE, sample, |verdict| *verdict == Verdict::Pass)
+            .await;
     }
 
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
         vec![self.verdict(seen)]
     }
 
-    fn failures(&self, part: FailedPart, seen: &Seen<'_>, judgements: &[Judgement]) -> Vec<Failure> {
+    fn failures(
+        &self,
+        part: FailedPart,
+        seen: &Seen<'_>,
+        judgements: &[Judgement],
+    ) -> Vec<Failure> {
         if *self == Self::Oracle {
             return Failure::of_verdicts(part, judgements);
         }
-        let failed = self.judge_nodes(seen).into_iter().filter(|node| node.verdict == Verdict::Fail);
-        failed.map(|NodeVerdict { node, saw, .. }| Failure { part, node: Some(node), text: format!("joins: {saw}") }).collect()
+        let failed = self
+            .judge_nodes(seen)
+            .into_iter()
+            .filter(|node| node.verdict == Verdict::Fail);
+        failed
+            .map(|NodeVerdict { node, saw, .. }| Failure {
+                part,
+                node: Some(node),
+                text: format!("joins: {saw}"),
+            })
+            .collect()
     }
 }
 
 fn one(fails: Option<&str>, ends: &[&KubeadmRun]) -> (Verdict, String) {
     let failed = ends.iter().find(|end| !end.passed());
-    let said = failed.and_then(|end| end.failure()).map_or_else(|| "joined".to_owned(), Cow::into_owned);
+    let said = failed
+        .and_then(|end| end.failure())
+        .map_or_else(|| "joined".to_owned(), Cow::into_owned);
     let verdict = match (failed, fails) {
         (None, None) => Verdict::Pass,
-        (Some(KubeadmRun { code: None, error: None, .. }), _) => Verdict::Inconclusive,
+        (
+            Some(KubeadmRun {
+                code: None,
+                error: None,
+                ..
+            }),
+            _,
+        ) => Verdict::Inconclusive,
         (Some(_), Some(text)) if said.contains(text) => Verdict::Pass,
         (Some(_), None | Some(_)) | (None, Some(_)) => Verdict::Fail,
     };
@@ -266,11 +354,19 @@ mod tests {
     use crate::sys::clock::Stamp;
 
     fn at(s: u64) -> Stamp {
-        Stamp { mono: s * 1_000_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: s * 1_000_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     fn end(command: &str, s: u64, code: Option<i32>, error: Option<&str>) -> KubeadmRun {
-        KubeadmRun { ended: Some(at(s)), code, error: error.map(str::to_owned), ..KubeadmRun::new(command, at(s)) }
+        KubeadmRun {
+            ended: Some(at(s)),
+            code,
+            error: error.map(str::to_owned),
+            ..KubeadmRun::new(command, at(s))
+        }
     }
 
     /// Control planes, their exit codes and errors.
@@ -278,60 +374,133 @@ mod tests {
         let mut record = ClusterState::default();
         let name = |n| format!("joinder-control-plane-{n}");
         // an `init` and an earlier join: neither counts
-        record.nodes.entry(name(1)).or_default().kubeadm = vec![end("join", 1, Some(1), None), end("init", 12, Some(1), None)];
+        record.nodes.entry(name(1)).or_default().kubeadm = vec![
+            end("join", 1, Some(1), None),
+            end("init", 12, Some(1), None),
+        ];
         for (n, code, error) in ends {
-            record.nodes.entry(name(*n)).or_default().kubeadm.push(end("join", 15, *code, *error));
+            record
+                .nodes
+                .entry(name(*n))
+                .or_default()
+                .kubeadm
+                .push(end("join", 15, *code, *error));
         }
         test::judge(wanted, &record, (at(10), at(20))).remove(0)
     }
 
-    const FULL: &str = "error execution phase etcd-join: etcdserver: too many learner members in cluster";
+    const FULL: &str =
+        "error execution phase etcd-join: etcdserver: too many learner members in cluster";
 
     #[test]
     fn all_succeed_or_one_does_not() {
         let ok = Joins::Ok;
-        assert_eq!(judged(&ok, &[(2, Some(0), None), (3, Some(0), None)]).verdict, Verdict::Pass);
+        assert_eq!(
+            judged(&ok, &[(2, Some(0), None), (3, Some(0), None)]).verdict,
+            Verdict::Pass
+        );
         let failed = judged(&ok, &[(2, Some(0), None), (3, Some(1), Some(FULL))]);
         assert_eq!(failed.verdict, Verdict::Fail);
-        assert_eq!(failed.saw, format!("joinder-control-plane-2: joined; joinder-control-plane-3: {FULL}"));
+        assert_eq!(
+            failed.saw,
+            format!("joinder-control-plane-2: joined; joinder-control-plane-3: {FULL}")
+        );
     }
 
     #[test]
     fn the_one_that_is_named_must_fail_in_just_that_way() {
-        let third = |text: &str| Joins::These(vec![(Pick::ControlPlane(3), JoinEnd { fails: text.into(), residue: None })]);
+        let third = |text: &str| {
+            Joins::These(vec![(
+                Pick::ControlPlane(3),
+                JoinEnd {
+                    fails: text.into(),
+                    residue: None,
+                },
+            )])
+        };
         let ends: &[_] = &[(2, Some(0), None), (3, Some(1), Some(FULL))];
-        assert_eq!(judged(&third("too many learner"), ends).verdict, Verdict::Pass);
-        assert_eq!(judged(&third("unhealthy cluster"), ends).verdict, Verdict::Fail);
-        assert_eq!(judged(&third("too many learner"), &[(3, Some(0), None)]).verdict, Verdict::Fail, "it joined");
-        assert_eq!(judged(&third("x"), &[(2, Some(0), None)]).verdict, Verdict::Inconclusive, "nobody saw it");
+        assert_eq!(
+            judged(&third("too many learner"), ends).verdict,
+            Verdict::Pass
+        );
+        assert_eq!(
+            judged(&third("unhealthy cluster"), ends).verdict,
+            Verdict::Fail
+        );
+        assert_eq!(
+            judged(&third("too many learner"), &[(3, Some(0), None)]).verdict,
+            Verdict::Fail,
+            "it joined"
+        );
+        assert_eq!(
+            judged(&third("x"), &[(2, Some(0), None)]).verdict,
+            Verdict::Inconclusive,
+            "nobody saw it"
+        );
         let both: &[_] = &[(2, Some(1), Some("x")), (3, Some(1), Some(FULL))];
-        assert_eq!(judged(&third("too many learner"), both).verdict, Verdict::Fail, "another one failed too");
+        assert_eq!(
+            judged(&third("too many learner"), both).verdict,
+            Verdict::Fail,
+            "another one failed too"
+        );
     }
 
     #[test]
     fn what_is_left_must_be_just_that_and_must_be_seen() {
         let mut record = ClusterState::default();
-        let up = Event::NodeUp { node: "joinder-control-plane-3".into(), address: [10, 0, 0, 3].into(), role: None };
-        record.apply(&Entry { seq: 1, at: at(1), event: up });
-        record.nodes.entry("joinder-control-plane-3".into()).or_default().kubeadm.push(end("join", 15, Some(1), Some(FULL)));
-        let wanted = JoinEnd { fails: "too many".into(), residue: Some(Residue::UnnamedLearner) };
+        let up = Event::NodeUp {
+            node: "joinder-control-plane-3".into(),
+            address: [10, 0, 0, 3].into(),
+            role: None,
+        };
+        record.apply(&Entry {
+            seq: 1,
+            at: at(1),
+            event: up,
+        });
+        record
+            .nodes
+            .entry("joinder-control-plane-3".into())
+            .or_default()
+            .kubeadm
+            .push(end("join", 15, Some(1), Some(FULL)));
+        let wanted = JoinEnd {
+            fails: "too many".into(),
+            residue: Some(Residue::UnnamedLearner),
+        };
         let wanted = Joins::These(vec![(Pick::ControlPlane(3), wanted)]);
-        let learner = Member { id: MemberId(3), peer_urls: vec!["https://10.0.0.3:2380".into()], learner: true, ..Member::default() };
+        let learner = Member {
+            id: MemberId(3),
+            peer_urls: vec!["https://10.0.0.3:2380".into()],
+            learner: true,
+            ..Member::default()
+        };
         for (seen, verdict) in [
             (Some(Ok(vec![learner])), Verdict::Pass),
             (Some(Ok(vec![])), Verdict::Fail),
-            (Some(Err("no voter answers".to_owned())), Verdict::Inconclusive),
+            (
+                Some(Err("no voter answers".to_owned())),
+                Verdict::Inconclusive,
+            ),
             (None, Verdict::Inconclusive),
         ] {
-            let evidence: Vec<Evidence> = seen.clone().map(|members| Evidence::Members { members }).into_iter().collect();
-            let judgement = test::judge_with(&wanted, &record, (at(10), at(20)), &evidence).remove(0);
+            let evidence: Vec<Evidence> = seen
+                .clone()
+                .map(|members| Evidence::Members { members })
+                .into_iter()
+                .collect();
+            let judgement =
+                test::judge_with(&wanted, &record, (at(10), at(20)), &evidence).remove(0);
             assert_eq!(judgement.verdict, verdict, "{seen:?}");
         }
     }
 
     #[test]
     fn a_lost_agent_and_no_join_at_all_decide_nothing() {
-        assert_eq!(judged(&Joins::Ok, &[(2, None, None)]).verdict, Verdict::Inconclusive);
+        assert_eq!(
+            judged(&Joins::Ok, &[(2, None, None)]).verdict,
+            Verdict::Inconclusive
+        );
         assert_eq!(judged(&Joins::Ok, &[]).verdict, Verdict::Inconclusive);
     }
 }

@@ -16,7 +16,11 @@ pub(super) async fn read(ask: &Ask<'_>) {
         return;
     }
     let kept = ask.first_answer(async |node| {
-        let call = Call::Kept { etcd: Pace::access(node), prefix: Pace::prefix(&ask.world.run), node: node.name.clone() };
+        let call = Call::Kept {
+            etcd: Pace::access(node),
+            prefix: Pace::prefix(&ask.world.run),
+            node: node.name.clone(),
+        };
         match node.agent().ask(call, READ).await {
             Ok(CallResult::Kept { kept }) => Ok(kept),
             Ok(other) => Err(format!("{}: {other:?}", node.name)),
@@ -26,12 +30,20 @@ pub(super) async fn read(ask: &Ask<'_>) {
     let kept = kept.await;
     // these reads are part of the clients' history
     for read in kept.iter().flat_map(|kept| &kept.registers) {
-        ask.world.events.publish(Event::Called { call: read.clone() });
+        ask.world
+            .events
+            .publish(Event::Called { call: read.clone() });
     }
     ask.publish(Evidence::Kept { kept });
 }
 
 /// The result.
 pub(super) fn of<'a>(seen: &Seen<'a>) -> Option<&'a Result<Kept, String>> {
-    seen.last(|evidence| if let Evidence::Kept { kept } = evidence { Some(kept) } else { None })
+    seen.last(|evidence| {
+        if let Evidence::Kept { kept } = evidence {
+            Some(kept)
+        } else {
+            None
+        }
+    })
 }

@@ -121,12 +121,22 @@ impl KnownBad {
         let affected = self.affects(builds);
         let (verdict, saw) = match affected {
             Affected::No => return None,
-            _ if !is_conclusive => (Verdict::Inconclusive, "the task is inconclusive, so it does not show whether the bug is there"),
-            Affected::Perhaps if self.strict => (Verdict::Pass, "no sign of the bug: this build does not have it"),
-            Affected::Perhaps => (Verdict::Pass, "no sign of the bug: this build does not have it, or it did not show this time"),
-            Affected::Yes if self.strict => {
-                (Verdict::Fail, "it passed, so this version does not have it; remove the entry, or these versions from it")
-            }
+            _ if !is_conclusive => (
+                Verdict::Inconclusive,
+                "the task is inconclusive, so it does not show whether the bug is there",
+            ),
+            Affected::Perhaps if self.strict => (
+                Verdict::Pass,
+                "no sign of the bug: this build does not have it",
+            ),
+            Affected::Perhaps => (
+                Verdict::Pass,
+                "no sign of the bug: this build does not have it, or it did not show this time",
+            ),
+            Affected::Yes if self.strict => (
+                Verdict::Fail,
+                "it passed, so this version does not have it; remove the entry, or these versions from it",
+            ),
             Affected::Yes => (Verdict::Pass, "it passed, which `strict: false` allows"),
         };
         Some(self.judgement(affected, verdict, saw.to_owned()))
@@ -145,10 +155,18 @@ impl KnownBad {
     }
 
     fn fits_error(&self, failure: &Failure, task: &FailedTask<'_>) -> bool {
-        if let Some(error) = self.fails.error.as_ref().filter(|error| !error.trim().is_empty()) {
+        if let Some(error) = self
+            .fails
+            .error
+            .as_ref()
+            .filter(|error| !error.trim().is_empty())
+        {
             return failure.text.contains(error.as_str());
         }
-        let step_has_passed = task.failures.iter().all(|failure| failure.part != FailedPart::Step);
+        let step_has_passed = task
+            .failures
+            .iter()
+            .all(|failure| failure.part != FailedPart::Step);
         match failure.part {
             FailedPart::Step => true,
             FailedPart::Expectation(_) => step_has_passed && task.expectations == 1,
@@ -158,8 +176,12 @@ impl KnownBad {
 
     /// `None` if the residue is unknown.
     fn fits_residue(&self, failure: &Failure, residues: &Residues) -> Option<bool> {
-        let Some(expected) = self.fails.residue else { return Some(true) };
-        let Some(node) = &failure.node else { return all_are(residues, expected) };
+        let Some(expected) = self.fails.residue else {
+            return Some(true);
+        };
+        let Some(node) = &failure.node else {
+            return all_are(residues, expected);
+        };
         match residues.get(node) {
             Some(Ok(residue)) => Some(*residue == expected),
             Some(Err(_)) => None,
@@ -169,24 +191,50 @@ impl KnownBad {
 
     /// Whether the task shows the bug: the best that [`Self::describes`] says of any of its failures.
     fn shows_in(&self, task: &FailedTask<'_>) -> Verdict {
-        task.failures.iter().map(|failure| self.describes(failure, task)).min().unwrap_or(Verdict::Fail)
+        task.failures
+            .iter()
+            .map(|failure| self.describes(failure, task))
+            .min()
+            .unwrap_or(Verdict::Fail)
     }
 
     /// Does the entry name this failure, as the bug itself or as its consequence?
     fn excuses(&self, failure: &Failure, task: &FailedTask<'_>) -> Verdict {
         match failure.part {
-            FailedPart::Expectation(key) if self.fails.also.iter().any(|also| also == key) => self.shows_in(task),
+            FailedPart::Expectation(key) if self.fails.also.iter().any(|also| also == key) => {
+                self.shows_in(task)
+            }
             _ => self.describes(failure, task),
         }
     }
 
     fn judgement(&self, affected: Affected, verdict: Verdict, saw: String) -> Judgement {
-        let Failing { step, error, residue, .. } = &self.fails;
-        let fails = if affected == Affected::Perhaps { "does not fail" } else { "fails" };
-        let error = error.as_ref().map(|error| format!(" with {error:?}")).unwrap_or_default();
-        let residue = residue.map(|residue| format!(", residue {}", residue.as_str())).unwrap_or_default();
+        let Failing {
+            step,
+            error,
+            residue,
+            ..
+        } = &self.fails;
+        let fails = if affected == Affected::Perhaps {
+            "does not fail"
+        } else {
+            "fails"
+        };
+        let error = error
+            .as_ref()
+            .map(|error| format!(" with {error:?}"))
+            .unwrap_or_default();
+        let residue = residue
+            .map(|residue| format!(", residue {}", residue.as_str()))
+            .unwrap_or_default();
         let wanted = format!("task {step:?} {fails}{error}{residue}");
-        Judgement { name: format!("{KNOWN_BAD}{}", self.issue), verdict, wanted, saw, evidence: Vec::new() }
+        Judgement {
+            name: format!("{KNOWN_BAD}{}", self.issue),
+            verdict,
+            wanted,
+            saw,
+            evidence: Vec::new(),
+        }
     }
 }
 
@@ -200,55 +248,117 @@ fn affected(versions: &BTreeMap<String, Demand>, build: &Build) -> Affected {
 }
 
 fn contains(versions: &BTreeMap<String, Demand>, version: &str) -> bool {
-    let minor: Vec<&str> = version.trim_start_matches('v').splitn(3, '.').take(2).collect();
-    versions.get(&minor.join(".")).is_some_and(|demand| demand.met_by(version))
+    let minor: Vec<&str> = version
+        .trim_start_matches('v')
+        .splitn(3, '.')
+        .take(2)
+        .collect();
+    versions
+        .get(&minor.join("."))
+        .is_some_and(|demand| demand.met_by(version))
 }
 
 impl FailedTask<'_> {
     /// Compares each failure with the entries. An entry excuses nothing in the user's own build: it only says that the bug is there.
     pub fn explain(&self, entries: &[KnownBad], builds: &Builds) -> Explanation {
-        let expected: Vec<&KnownBad> = entries.iter().filter(|entry| entry.affects(builds) == Affected::Yes).collect();
-        let excuse = |failure| expected.iter().map(|entry| entry.excuses(failure, self)).min().unwrap_or(Verdict::Fail);
-        let verdict = self.failures.iter().map(excuse).max().unwrap_or(Verdict::Fail);
-        let unexcused: Vec<&Failure> = self.failures.iter().filter(|failure| excuse(failure) == Verdict::Fail).collect();
+        let expected: Vec<&KnownBad> = entries
+            .iter()
+            .filter(|entry| entry.affects(builds) == Affected::Yes)
+            .collect();
+        let excuse = |failure| {
+            expected
+                .iter()
+                .map(|entry| entry.excuses(failure, self))
+                .min()
+                .unwrap_or(Verdict::Fail)
+        };
+        let verdict = self
+            .failures
+            .iter()
+            .map(excuse)
+            .max()
+            .unwrap_or(Verdict::Fail);
+        let unexcused: Vec<&Failure> = self
+            .failures
+            .iter()
+            .filter(|failure| excuse(failure) == Verdict::Fail)
+            .collect();
 
         let mut judgements = Vec::new();
         for entry in entries {
             let affected = entry.affects(builds);
             let (verdict, saw) = match (affected, entry.shows_in(self)) {
-                (Affected::Perhaps, Verdict::Known) => (Verdict::Fail, format!("this build has the bug: {}", self.describe(entry))),
-                (Affected::Yes, Verdict::Known) if unexcused.is_empty() => {
-                    (Verdict::Known, format!("this version has the bug: {}", self.describe(entry)))
-                }
+                (Affected::Perhaps, Verdict::Known) => (
+                    Verdict::Fail,
+                    format!("this build has the bug: {}", self.describe(entry)),
+                ),
+                (Affected::Yes, Verdict::Known) if unexcused.is_empty() => (
+                    Verdict::Known,
+                    format!("this version has the bug: {}", self.describe(entry)),
+                ),
                 (Affected::Yes, Verdict::Known) => (Verdict::Fail, beyond_the_bug(&unexcused)),
-                (Affected::Yes, Verdict::Inconclusive) => (Verdict::Inconclusive, self.describe(entry)),
-                (Affected::Yes, _) if verdict == Verdict::Fail => (Verdict::Fail, self.describe(entry) + self.help_for(entry)),
+                (Affected::Yes, Verdict::Inconclusive) => {
+                    (Verdict::Inconclusive, self.describe(entry))
+                }
+                (Affected::Yes, _) if verdict == Verdict::Fail => {
+                    (Verdict::Fail, self.describe(entry) + self.help_for(entry))
+                }
                 _ => continue,
             };
             judgements.push(entry.judgement(affected, verdict, saw));
         }
         judgements.extend(self.judge_rest_of_own_build(entries, builds));
-        Explanation { verdict, judgements }
+        Explanation {
+            verdict,
+            judgements,
+        }
     }
 
     /// The verdict on failures that the bugs of an own build do not explain; `None` if it shows no bug, or has no other failure.
     fn judge_rest_of_own_build(&self, entries: &[KnownBad], builds: &Builds) -> Option<Judgement> {
-        let possible = entries.iter().filter(|entry| entry.affects(builds) == Affected::Perhaps);
-        let shown: Vec<&KnownBad> = possible.filter(|entry| entry.shows_in(self) == Verdict::Known).collect();
-        let rest: Vec<&Failure> =
-            self.failures.iter().filter(|failure| shown.iter().all(|entry| entry.excuses(failure, self) != Verdict::Known)).collect();
+        let possible = entries
+            .iter()
+            .filter(|entry| entry.affects(builds) == Affected::Perhaps);
+        let shown: Vec<&KnownBad> = possible
+            .filter(|entry| entry.shows_in(self) == Verdict::Known)
+            .collect();
+        let rest: Vec<&Failure> = self
+            .failures
+            .iter()
+            .filter(|failure| {
+                shown
+                    .iter()
+                    .all(|entry| entry.excuses(failure, self) != Verdict::Known)
+            })
+            .collect();
         if shown.is_empty() || rest.is_empty() {
             return None;
         }
 
-        let (name, wanted) = (BESIDES_KNOWN_BUG.to_owned(), "nothing else fails".to_owned());
-        Some(Judgement { name, verdict: Verdict::Fail, wanted, saw: list(rest), evidence: Vec::new() })
+        let (name, wanted) = (
+            BESIDES_KNOWN_BUG.to_owned(),
+            "nothing else fails".to_owned(),
+        );
+        Some(Judgement {
+            name,
+            verdict: Verdict::Fail,
+            wanted,
+            saw: list(rest),
+            evidence: Vec::new(),
+        })
     }
 
     /// What to add to an entry that is about this task, but does not say which of its expectations the bug breaks.
     fn help_for(&self, entry: &KnownBad) -> &'static str {
-        let only_expectations = self.failures.iter().all(|failure| matches!(failure.part, FailedPart::Expectation(_)));
-        if entry.fails.step == self.name && entry.fails.error.is_none() && only_expectations && self.expectations > 1 {
+        let only_expectations = self
+            .failures
+            .iter()
+            .all(|failure| matches!(failure.part, FailedPart::Expectation(_)));
+        if entry.fails.step == self.name
+            && entry.fails.error.is_none()
+            && only_expectations
+            && self.expectations > 1
+        {
             "; the task has several expectations: put the verdict on the bug into `fails.error`, and name its consequences in `fails.also`"
         } else {
             ""
@@ -269,19 +379,32 @@ impl FailedTask<'_> {
             Ok(residue) => format!("{node} {}", residue.as_str()),
             Err(why) => format!("{node} unknown: {why}"),
         });
-        format!("{failed}; residue: {}", residues.collect::<Vec<_>>().join(", "))
+        format!(
+            "{failed}; residue: {}",
+            residues.collect::<Vec<_>>().join(", ")
+        )
     }
 }
 
 fn beyond_the_bug(unexcused: &[&Failure]) -> String {
     let is_expectation = |failure: &&Failure| matches!(failure.part, FailedPart::Expectation(_));
-    let help =
-        if unexcused.iter().all(is_expectation) { "; if that follows from the bug, name the expectation in `fails.also`" } else { "" };
-    format!("this version has the bug, but something else has failed too: {}{help}", list(unexcused.iter().copied()))
+    let help = if unexcused.iter().all(is_expectation) {
+        "; if that follows from the bug, name the expectation in `fails.also`"
+    } else {
+        ""
+    };
+    format!(
+        "this version has the bug, but something else has failed too: {}{help}",
+        list(unexcused.iter().copied())
+    )
 }
 
 fn list<'a>(failures: impl IntoIterator<Item = &'a Failure>) -> String {
-    failures.into_iter().map(|failure| failure.text.as_str()).collect::<Vec<_>>().join("; ")
+    failures
+        .into_iter()
+        .map(|failure| failure.text.as_str())
+        .collect::<Vec<_>>()
+        .join("; ")
 }
 
 #[cfg(test)]
@@ -291,28 +414,50 @@ mod tests {
     const BUG: &str = "etcd: can only promote a learner";
 
     fn entry(fails: &str) -> KnownBad {
-        let text = format!("{{kubeadm: {{'1.34': '>=1.34.4', '1.35': '<=1.35.4'}}, issue: 'x/y#1', fails: {{step: join, {fails}}}}}");
+        let text = format!(
+            "{{kubeadm: {{'1.34': '>=1.34.4', '1.35': '<=1.35.4'}}, issue: 'x/y#1', fails: {{step: join, {fails}}}}}"
+        );
         serde_saphyr::from_str(&text).expect("an entry")
     }
 
     fn release(version: &str) -> Builds {
-        Builds { kubeadm: Build::Release(version.into()), etcd: Build::Unknown }
+        Builds {
+            kubeadm: Build::Release(version.into()),
+            etcd: Build::Unknown,
+        }
     }
 
     fn own_build() -> Builds {
-        Builds { kubeadm: Build::Own, etcd: Build::Unknown }
+        Builds {
+            kubeadm: Build::Own,
+            etcd: Build::Unknown,
+        }
     }
 
     fn join(node: &str, text: &str) -> Failure {
-        Failure { part: FailedPart::Step, node: Some(node.into()), text: text.into() }
+        Failure {
+            part: FailedPart::Step,
+            node: Some(node.into()),
+            text: text.into(),
+        }
     }
 
     fn expectation(key: &'static str, text: &str) -> Failure {
-        Failure { part: FailedPart::Expectation(key), node: None, text: format!("{key}: {text}") }
+        Failure {
+            part: FailedPart::Expectation(key),
+            node: None,
+            text: format!("{key}: {text}"),
+        }
     }
 
     fn explain(entries: &[KnownBad], failures: &[Failure], residues: &Residues) -> Explanation {
-        FailedTask { name: "join", failures, residues, expectations: 2 }.explain(entries, &release("v1.34.4"))
+        FailedTask {
+            name: "join",
+            failures,
+            residues,
+            expectations: 2,
+        }
+        .explain(entries, &release("v1.34.4"))
     }
 
     #[test]
@@ -332,44 +477,147 @@ mod tests {
 
     #[test]
     fn an_entry_excuses_only_what_it_names() {
-        let fault = Failure { part: FailedPart::Fault, node: None, text: "fault x: it could not be healed".into() };
+        let fault = Failure {
+            part: FailedPart::Fault,
+            node: None,
+            text: "fault x: it could not be healed".into(),
+        };
         for (fails, failures, verdict) in [
-            ("error: can only promote", vec![join("cp-2", BUG)], Verdict::Known),
-            ("error: can only promote", vec![join("cp-2", "timed out")], Verdict::Fail),
-            ("error: can only promote", vec![join("cp-2", BUG), join("cp-3", BUG)], Verdict::Known),
-            ("error: can only promote", vec![join("cp-2", BUG), join("cp-3", "timed out")], Verdict::Fail),
-            ("error: can only promote", vec![join("cp-2", BUG), expectation("lostWrites", "3 are gone")], Verdict::Fail),
-            ("error: can only promote", vec![join("cp-2", BUG), fault.clone()], Verdict::Fail),
-            ("error: voters", vec![expectation("members", "voters 3")], Verdict::Known),
-            ("error: voters", vec![expectation("members", "voters 3"), expectation("resources", "30MiB")], Verdict::Fail),
-            ("error: promote, also: [members]", vec![join("cp-2", BUG), expectation("members", "voters 1")], Verdict::Known),
-            ("error: promote, also: [members]", vec![expectation("members", "voters 1")], Verdict::Fail),
-            ("", vec![join("cp-2", BUG), join("cp-3", "timed out")], Verdict::Known),
-            ("", vec![join("cp-2", BUG), expectation("lostWrites", "3 are gone")], Verdict::Fail),
-            ("", vec![expectation("lostWrites", "3 are gone")], Verdict::Fail),
-            ("error: ' '", vec![join("cp-2", BUG), expectation("lostWrites", "3 are gone")], Verdict::Fail),
+            (
+                "error: can only promote",
+                vec![join("cp-2", BUG)],
+                Verdict::Known,
+            ),
+            (
+                "error: can only promote",
+                vec![join("cp-2", "timed out")],
+                Verdict::Fail,
+            ),
+            (
+                "error: can only promote",
+                vec![join("cp-2", BUG), join("cp-3", BUG)],
+                Verdict::Known,
+            ),
+            (
+                "error: can only promote",
+                vec![join("cp-2", BUG), join("cp-3", "timed out")],
+                Verdict::Fail,
+            ),
+            (
+                "error: can only promote",
+                vec![join("cp-2", BUG), expectation("lostWrites", "3 are gone")],
+                Verdict::Fail,
+            ),
+            (
+                "error: can only promote",
+                vec![join("cp-2", BUG), fault.clone()],
+                Verdict::Fail,
+            ),
+            (
+                "error: voters",
+                vec![expectation("members", "voters 3")],
+                Verdict::Known,
+            ),
+            (
+                "error: voters",
+                vec![
+                    expectation("members", "voters 3"),
+                    expectation("resources", "30MiB"),
+                ],
+                Verdict::Fail,
+            ),
+            (
+                "error: promote, also: [members]",
+                vec![join("cp-2", BUG), expectation("members", "voters 1")],
+                Verdict::Known,
+            ),
+            (
+                "error: promote, also: [members]",
+                vec![expectation("members", "voters 1")],
+                Verdict::Fail,
+            ),
+            (
+                "",
+                vec![join("cp-2", BUG), join("cp-3", "timed out")],
+                Verdict::Known,
+            ),
+            (
+                "",
+                vec![join("cp-2", BUG), expectation("lostWrites", "3 are gone")],
+                Verdict::Fail,
+            ),
+            (
+                "",
+                vec![expectation("lostWrites", "3 are gone")],
+                Verdict::Fail,
+            ),
+            (
+                "error: ' '",
+                vec![join("cp-2", BUG), expectation("lostWrites", "3 are gone")],
+                Verdict::Fail,
+            ),
             ("", vec![fault], Verdict::Fail),
         ] {
             let explanation = explain(&[entry(fails)], &failures, &Residues::new());
-            assert_eq!((explanation.verdict, explanation.judgements[0].verdict), (verdict, verdict), "{fails}: {failures:?}");
+            assert_eq!(
+                (explanation.verdict, explanation.judgements[0].verdict),
+                (verdict, verdict),
+                "{fails}: {failures:?}"
+            );
         }
     }
 
     #[test]
     fn an_entry_without_an_error_names_the_only_expectation_of_its_own_task() {
         let failures = [expectation("time", "it took 7s")];
-        let task = FailedTask { name: "join", failures: &failures, residues: &Residues::new(), expectations: 1 };
-        assert_eq!(task.explain(&[entry("")], &release("v1.34.4")).verdict, Verdict::Known);
-        assert!(explain(&[entry("")], &failures, &Residues::new()).judgements[0].saw.contains("into `fails.error`"), "one of two");
-        assert_eq!(FailedTask { name: "init", ..task }.explain(&[entry("")], &release("v1.34.4")).verdict, Verdict::Fail);
+        let task = FailedTask {
+            name: "join",
+            failures: &failures,
+            residues: &Residues::new(),
+            expectations: 1,
+        };
+        assert_eq!(
+            task.explain(&[entry("")], &release("v1.34.4")).verdict,
+            Verdict::Known
+        );
+        assert!(
+            explain(&[entry("")], &failures, &Residues::new()).judgements[0]
+                .saw
+                .contains("into `fails.error`"),
+            "one of two"
+        );
+        assert_eq!(
+            FailedTask {
+                name: "init",
+                ..task
+            }
+            .explain(&[entry("")], &release("v1.34.4"))
+            .verdict,
+            Verdict::Fail
+        );
     }
 
     #[test]
     fn two_entries_excuse_two_failures() {
-        let entries = [entry("error: can only promote"), entry("error: timed out"), entry("error: never seen")];
-        let explanation = explain(&entries, &[join("cp-2", BUG), join("cp-3", "timed out")], &Residues::new());
-        let verdicts: Vec<Verdict> = explanation.judgements.iter().map(|judgement| judgement.verdict).collect();
-        assert_eq!((explanation.verdict, verdicts), (Verdict::Known, vec![Verdict::Known; 2]));
+        let entries = [
+            entry("error: can only promote"),
+            entry("error: timed out"),
+            entry("error: never seen"),
+        ];
+        let explanation = explain(
+            &entries,
+            &[join("cp-2", BUG), join("cp-3", "timed out")],
+            &Residues::new(),
+        );
+        let verdicts: Vec<Verdict> = explanation
+            .judgements
+            .iter()
+            .map(|judgement| judgement.verdict)
+            .collect();
+        assert_eq!(
+            (explanation.verdict, verdicts),
+            (Verdict::Known, vec![Verdict::Known; 2])
+        );
     }
 
     #[test]
@@ -377,20 +625,48 @@ mod tests {
         for (residue, verdict) in [
             (Some(Ok(Residue::Voter)), Verdict::Known),
             (Some(Ok(Residue::UnnamedLearner)), Verdict::Fail),
-            (Some(Err("nobody answers".to_owned())), Verdict::Inconclusive),
+            (
+                Some(Err("nobody answers".to_owned())),
+                Verdict::Inconclusive,
+            ),
             (None, Verdict::Fail),
         ] {
-            let residues: Residues = residue.clone().map(|residue| ("cp-2".to_owned(), residue)).into_iter().collect();
-            assert_eq!(explain(&[entry("residue: voter")], &[join("cp-2", BUG)], &residues).verdict, verdict, "{residue:?}");
+            let residues: Residues = residue
+                .clone()
+                .map(|residue| ("cp-2".to_owned(), residue))
+                .into_iter()
+                .collect();
+            assert_eq!(
+                explain(&[entry("residue: voter")], &[join("cp-2", BUG)], &residues).verdict,
+                verdict,
+                "{residue:?}"
+            );
         }
     }
 
     #[test]
     fn passing_where_it_should_fail_is_a_failure_unless_the_entry_allows_it() {
-        let verdict = |entry: &KnownBad, version, is_conclusive| entry.judge_pass(&release(version), is_conclusive).map(|j| j.verdict);
+        let verdict = |entry: &KnownBad, version, is_conclusive| {
+            entry
+                .judge_pass(&release(version), is_conclusive)
+                .map(|j| j.verdict)
+        };
         assert_eq!(verdict(&entry(""), "v1.34.4", true), Some(Verdict::Fail));
-        assert_eq!(verdict(&entry(""), "v1.34.4", false), Some(Verdict::Inconclusive));
-        assert_eq!(verdict(&KnownBad { strict: false, ..entry("") }, "v1.34.4", true), Some(Verdict::Pass));
+        assert_eq!(
+            verdict(&entry(""), "v1.34.4", false),
+            Some(Verdict::Inconclusive)
+        );
+        assert_eq!(
+            verdict(
+                &KnownBad {
+                    strict: false,
+                    ..entry("")
+                },
+                "v1.34.4",
+                true
+            ),
+            Some(Verdict::Pass)
+        );
         assert_eq!(verdict(&entry(""), "v1.36.3", true), None);
     }
 
@@ -398,17 +674,40 @@ mod tests {
     fn an_own_build_has_the_bug_or_does_not_have_it() {
         let entry = entry("error: can only promote");
         let fixed = entry.judge_pass(&own_build(), true).expect("a verdict");
-        assert!(fixed.verdict == Verdict::Pass && fixed.saw.ends_with("this build does not have it"), "{fixed:?}");
+        assert!(
+            fixed.verdict == Verdict::Pass && fixed.saw.ends_with("this build does not have it"),
+            "{fixed:?}"
+        );
 
         let failures = [join("cp-2", BUG)];
-        let task = FailedTask { name: "join", failures: &failures, residues: &Residues::new(), expectations: 0 };
+        let task = FailedTask {
+            name: "join",
+            failures: &failures,
+            residues: &Residues::new(),
+            expectations: 0,
+        };
         let entries = [entry];
         let unfixed = task.explain(&entries, &own_build());
-        assert!(unfixed.verdict == Verdict::Fail && unfixed.judgements[0].saw.starts_with("this build has the bug"), "{unfixed:?}");
+        assert!(
+            unfixed.verdict == Verdict::Fail
+                && unfixed.judgements[0]
+                    .saw
+                    .starts_with("this build has the bug"),
+            "{unfixed:?}"
+        );
         assert_eq!(unfixed.judgements.len(), 1);
 
         let more = [join("cp-2", BUG), join("cp-3", "timed out")];
-        let rest = FailedTask { failures: &more, ..task }.explain(&entries, &own_build()).judgements.remove(1);
-        assert_eq!((rest.name.as_str(), rest.saw.as_str()), (BESIDES_KNOWN_BUG, "timed out"));
+        let rest = FailedTask {
+            failures: &more,
+            ..task
+        }
+        .explain(&entries, &own_build())
+        .judgements
+        .remove(1);
+        assert_eq!(
+            (rest.name.as_str(), rest.saw.as_str()),
+            (BESIDES_KNOWN_BUG, "timed out")
+        );
     }
 }

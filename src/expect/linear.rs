@@ -87,12 +87,22 @@ impl<'a> Searcher<'a> {
         edges[1..].sort_unstable();
         let mut places = vec![(0, 0); calls.len()];
         for (place, (_, end, call)) in edges.iter().enumerate().skip(1) {
-            if *end { places[*call].1 = place } else { places[*call].0 = place }
+            if *end {
+                places[*call].1 = place
+            } else {
+                places[*call].0 = place
+            }
         }
         let behind = edges.len();
         let next = (1..=behind).chain([behind]).collect();
         let before = [0].into_iter().chain(0..behind).collect();
-        Self { calls, edges, next, before, places }
+        Self {
+            calls,
+            edges,
+            next,
+            before,
+            places,
+        }
     }
 
     fn run(mut self, start: State) -> Search {
@@ -133,7 +143,9 @@ impl<'a> Searcher<'a> {
             if stack.len() >= longest {
                 (longest, stuck) = (stack.len(), call);
             }
-            let Some((last, was)) = stack.pop() else { return Search::Stuck(stuck) };
+            let Some((last, was)) = stack.pop() else {
+                return Search::Stuck(stuck);
+            };
             state = was;
             placed[last / 64] &= !(1 << (last % 64));
             self.put_back(last);
@@ -175,11 +187,21 @@ mod tests {
     use super::*;
 
     fn write(value: u64, began: u64, ended: u64) -> Call {
-        Call { op: Op::Write, value: Some(value), began, ended: Some(ended) }
+        Call {
+            op: Op::Write,
+            value: Some(value),
+            began,
+            ended: Some(ended),
+        }
     }
 
     fn read(value: u64, began: u64, ended: u64) -> Call {
-        Call { op: Op::Read, value: (value > 0).then_some(value), began, ended: Some(ended) }
+        Call {
+            op: Op::Read,
+            value: (value > 0).then_some(value),
+            began,
+            ended: Some(ended),
+        }
     }
 
     fn from_nothing(calls: &[Call]) -> Search {
@@ -189,35 +211,85 @@ mod tests {
     #[test]
     fn calls_that_overlap_may_come_in_any_order_and_others_in_theirs_alone() {
         assert_eq!(from_nothing(&[]), Search::Found);
-        assert_eq!(from_nothing(&[write(1, 0, 10), read(0, 5, 6), read(1, 7, 8)]), Search::Found, "in the middle of the write");
-        assert_eq!(from_nothing(&[write(1, 0, 10), read(1, 5, 6), read(0, 7, 8)]), Search::Stuck(2), "and back again");
-        assert_eq!(from_nothing(&[write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)]), Search::Stuck(2), "it was overwritten");
-        assert_eq!(from_nothing(&[write(1, 0, 4), write(2, 2, 3), read(1, 5, 6)]), Search::Found, "the writes overlap");
-        let both = [write(1, 0, 9), write(2, 0, 9), read(1, 10, 11), read(2, 12, 13)];
-        assert_eq!(from_nothing(&both), Search::Stuck(3), "one of the two was the last");
+        assert_eq!(
+            from_nothing(&[write(1, 0, 10), read(0, 5, 6), read(1, 7, 8)]),
+            Search::Found,
+            "in the middle of the write"
+        );
+        assert_eq!(
+            from_nothing(&[write(1, 0, 10), read(1, 5, 6), read(0, 7, 8)]),
+            Search::Stuck(2),
+            "and back again"
+        );
+        assert_eq!(
+            from_nothing(&[write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)]),
+            Search::Stuck(2),
+            "it was overwritten"
+        );
+        assert_eq!(
+            from_nothing(&[write(1, 0, 4), write(2, 2, 3), read(1, 5, 6)]),
+            Search::Found,
+            "the writes overlap"
+        );
+        let both = [
+            write(1, 0, 9),
+            write(2, 0, 9),
+            read(1, 10, 11),
+            read(2, 12, 13),
+        ];
+        assert_eq!(
+            from_nothing(&both),
+            Search::Stuck(3),
+            "one of the two was the last"
+        );
     }
 
     #[test]
     fn an_order_that_is_known_is_looked_through_in_its_turn() {
         let calls = [write(1, 0, 9), write(2, 0, 9), read(1, 10, 11)];
         assert!(explains(&calls, &[1, 0, 2], State::Holds(None)));
-        assert!(!explains(&calls, &[0, 1, 2], State::Holds(None)), "it reads what was overwritten");
+        assert!(
+            !explains(&calls, &[0, 1, 2], State::Holds(None)),
+            "it reads what was overwritten"
+        );
         let apart = [write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)];
-        assert!(!explains(&apart, &[1, 0, 2], State::Holds(None)), "the first had ended");
+        assert!(
+            !explains(&apart, &[1, 0, 2], State::Holds(None)),
+            "the first had ended"
+        );
     }
 
     #[test]
     fn a_write_of_unknown_end_comes_at_any_later_time_or_never() {
-        let open = Call { ended: None, ..write(1, 5, 0) };
-        assert_eq!(from_nothing(&[open, write(2, 6, 7), read(2, 8, 9), read(1, 50, 51)]), Search::Found);
-        assert_eq!(from_nothing(&[open, write(2, 6, 7), read(2, 8, 9)]), Search::Found);
-        assert_eq!(from_nothing(&[open, read(1, 1, 2)]), Search::Stuck(1), "but not before it was sent");
+        let open = Call {
+            ended: None,
+            ..write(1, 5, 0)
+        };
+        assert_eq!(
+            from_nothing(&[open, write(2, 6, 7), read(2, 8, 9), read(1, 50, 51)]),
+            Search::Found
+        );
+        assert_eq!(
+            from_nothing(&[open, write(2, 6, 7), read(2, 8, 9)]),
+            Search::Found
+        );
+        assert_eq!(
+            from_nothing(&[open, read(1, 1, 2)]),
+            Search::Stuck(1),
+            "but not before it was sent"
+        );
     }
 
     #[test]
     fn what_was_before_may_be_anything_but_only_one_thing() {
-        assert_eq!(search(&[read(7, 0, 1), read(7, 2, 3)], State::Anything), Search::Found);
-        assert_eq!(search(&[read(7, 0, 1), read(8, 2, 3)], State::Anything), Search::Stuck(1));
+        assert_eq!(
+            search(&[read(7, 0, 1), read(7, 2, 3)], State::Anything),
+            Search::Found
+        );
+        assert_eq!(
+            search(&[read(7, 0, 1), read(8, 2, 3)], State::Anything),
+            Search::Stuck(1)
+        );
     }
 
     /// Random calls of four clients; compares the result with trying every order.
@@ -231,12 +303,28 @@ mod tests {
                     let began = random.u64(0..12);
                     let ended = (random.u8(0..5) > 0).then(|| began + random.u64(1..6));
                     let op = if random.bool() { Op::Write } else { Op::Read };
-                    let value = if op == Op::Write { Some(n + 1) } else { Some(random.u64(0..7)).filter(|v| *v > 0) };
-                    let ended = if op == Op::Read { ended.or(Some(began + 1)) } else { ended };
-                    Call { op, value, began, ended }
+                    let value = if op == Op::Write {
+                        Some(n + 1)
+                    } else {
+                        Some(random.u64(0..7)).filter(|v| *v > 0)
+                    };
+                    let ended = if op == Op::Read {
+                        ended.or(Some(began + 1))
+                    } else {
+                        ended
+                    };
+                    Call {
+                        op,
+                        value,
+                        began,
+                        ended,
+                    }
                 })
                 .collect();
-            let (fast, slow) = (from_nothing(&calls), brute(&calls, &mut Vec::new(), State::Holds(None)));
+            let (fast, slow) = (
+                from_nothing(&calls),
+                brute(&calls, &mut Vec::new(), State::Holds(None)),
+            );
             assert_eq!(fast == Search::Found, slow, "{calls:?}");
             if slow { found += 1 } else { stuck += 1 }
         }
@@ -249,19 +337,34 @@ mod tests {
         if open.iter().all(|at| calls[*at].ended.is_none()) {
             return true;
         }
-        let first = open.iter().filter_map(|at| calls[*at].ended).min().unwrap_or(u64::MAX);
-        open.iter().filter(|at| calls[**at].began <= first).any(|at| {
-            let Some(then) = apply(calls[*at], state) else { return false };
-            placed.push(*at);
-            let good = brute(calls, placed, then);
-            placed.pop();
-            good
-        })
+        let first = open
+            .iter()
+            .filter_map(|at| calls[*at].ended)
+            .min()
+            .unwrap_or(u64::MAX);
+        open.iter()
+            .filter(|at| calls[**at].began <= first)
+            .any(|at| {
+                let Some(then) = apply(calls[*at], state) else {
+                    return false;
+                };
+                placed.push(*at);
+                let good = brute(calls, placed, then);
+                placed.pop();
+                good
+            })
     }
 
     #[test]
     fn thousands_of_calls_are_gone_through_and_a_search_that_grows_too_large_ends() {
-        let many: Vec<Call> = (0..2_000).flat_map(|n| [write(n + 1, n * 10, n * 10 + 9), read(n + 1, n * 10 + 5, n * 10 + 12)]).collect();
+        let many: Vec<Call> = (0..2_000)
+            .flat_map(|n| {
+                [
+                    write(n + 1, n * 10, n * 10 + 9),
+                    read(n + 1, n * 10 + 5, n * 10 + 12),
+                ]
+            })
+            .collect();
         assert_eq!(from_nothing(&many), Search::Found);
         // all concurrent, and a read that none of them explains
         let mut knot: Vec<Call> = (0..40).map(|n| write(n + 1, 0, 100)).collect();

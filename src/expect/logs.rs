@@ -49,8 +49,14 @@ pub struct Logs {
 impl Logs {
     /// The components with conditions, by name.
     pub fn each(&self) -> impl Iterator<Item = (&'static str, &Texts)> {
-        let all = [("etcd", &self.etcd), ("kube-apiserver", &self.kube_apiserver), ("kubelet", &self.kubelet), ("kubeadm", &self.kubeadm)];
-        all.into_iter().filter_map(|(name, texts)| Some((name, texts.as_ref()?)))
+        let all = [
+            ("etcd", &self.etcd),
+            ("kube-apiserver", &self.kube_apiserver),
+            ("kubelet", &self.kubelet),
+            ("kubeadm", &self.kubeadm),
+        ];
+        all.into_iter()
+            .filter_map(|(name, texts)| Some((name, texts.as_ref()?)))
     }
 }
 
@@ -74,50 +80,79 @@ impl Expectation for Logs {
 
     fn check(&self, at: &mut Check<'_, '_>) {
         if self.each().next().is_none() {
-            at.wrong_with("`logs` expects nothing", "add etcd, kube-apiserver, kubelet or kubeadm");
+            at.wrong_with(
+                "`logs` expects nothing",
+                "add etcd, kube-apiserver, kubelet or kubeadm",
+            );
         }
         for (component, texts) in self.each() {
             if at.nodes.is_etcd_alone() && component != "etcd" {
-                at.key(component).wrong(format!("there is no {component}, because this cluster has only etcd"));
+                at.key(component).wrong(format!(
+                    "there is no {component}, because this cluster has only etcd"
+                ));
             }
             if texts.some.is_empty() && texts.none.is_empty() {
-                at.key(component).wrong_with("no text given", "add `some: [TEXT]` or `none: [TEXT]`");
+                at.key(component)
+                    .wrong_with("no text given", "add `some: [TEXT]` or `none: [TEXT]`");
             }
             for (key, list) in [("some", &texts.some), ("none", &texts.none)] {
                 if list.iter().any(String::is_empty) {
-                    at.key(component).key(key).wrong("this text is empty, so every line contains it");
+                    at.key(component)
+                        .key(key)
+                        .wrong("this text is empty, so every line contains it");
                 }
             }
         }
     }
 
     fn describe(&self) -> String {
-        self.each().map(|(component, texts)| format!("{component}: {}", words(texts))).collect::<Vec<_>>().join("; ")
+        self.each()
+            .map(|(component, texts)| format!("{component}: {}", words(texts)))
+            .collect::<Vec<_>>()
+            .join("; ")
     }
 
     /// Searches the logs of all nodes that have this component.
     async fn gather(&self, ask: &Ask<'_>) {
         for (component, texts) in self.each() {
             for text in texts.some.iter().chain(&texts.none) {
-                let Matches { nodes, unread, never_ran } = if component == "kubeadm" {
+                let Matches {
+                    nodes,
+                    unread,
+                    never_ran,
+                } = if component == "kubeadm" {
                     ask.seen(|seen| search_kubeadm(seen, text))
                 } else {
                     search_nodes(ask, component, text).await
                 };
-                ask.publish(Evidence::Log { component: component.to_owned(), text: text.clone(), nodes, unread, never_ran });
+                ask.publish(Evidence::Log {
+                    component: component.to_owned(),
+                    text: text.clone(),
+                    nodes,
+                    unread,
+                    never_ran,
+                });
             }
         }
     }
 
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        self.each().map(|(component, texts)| verdict(component, texts, seen.evidence)).collect()
+        self.each()
+            .map(|(component, texts)| verdict(component, texts, seen.evidence))
+            .collect()
     }
 
     fn failures(&self, part: FailedPart, seen: &Seen<'_>, _: &[Judgement]) -> Vec<Failure> {
         let mut failures = Vec::new();
         for (component, texts) in self.each() {
-            let failed = judge_texts(component, texts, seen.evidence).into_iter().filter(|(verdict, _)| *verdict == Verdict::Fail);
-            failures.extend(failed.map(|(_, saw)| Failure { part, node: None, text: format!("logs {component}: {saw}") }));
+            let failed = judge_texts(component, texts, seen.evidence)
+                .into_iter()
+                .filter(|(verdict, _)| *verdict == Verdict::Fail);
+            failures.extend(failed.map(|(_, saw)| Failure {
+                part,
+                node: None,
+                text: format!("logs {component}: {saw}"),
+            }));
         }
         failures
     }
@@ -136,28 +171,55 @@ struct Matches {
 
 impl Matches {
     /// The last search for a text, after skipping `later` ones.
-    fn from_evidence(all: &[Evidence], wanted_component: &str, wanted_text: &str, later: usize) -> Self {
+    fn from_evidence(
+        all: &[Evidence],
+        wanted_component: &str,
+        wanted_text: &str,
+        later: usize,
+    ) -> Self {
         let mut searches = all.iter().rev().filter_map(|evidence| match evidence {
-            Evidence::Log { component, text, nodes, unread, never_ran } if component == wanted_component && text == wanted_text => {
-                Some(Self { nodes: nodes.clone(), unread: unread.clone(), never_ran: *never_ran })
-            }
+            Evidence::Log {
+                component,
+                text,
+                nodes,
+                unread,
+                never_ran,
+            } if component == wanted_component && text == wanted_text => Some(Self {
+                nodes: nodes.clone(),
+                unread: unread.clone(),
+                never_ran: *never_ran,
+            }),
             _ => None,
         });
 
         let search = searches.clone().nth(later).or_else(|| searches.next());
-        search.unwrap_or_else(|| Self { unread: vec!["nobody searched".to_owned()], ..Self::default() })
+        search.unwrap_or_else(|| Self {
+            unread: vec!["nobody searched".to_owned()],
+            ..Self::default()
+        })
     }
 
     fn judge_some(&self) -> Verdict {
-        Verdict::of(self.nodes.is_empty() && self.unread.is_empty(), !self.nodes.is_empty())
+        Verdict::of(
+            self.nodes.is_empty() && self.unread.is_empty(),
+            !self.nodes.is_empty(),
+        )
     }
 
     fn judge_none(&self) -> Verdict {
-        if self.never_ran { Verdict::NotApplicable } else { Verdict::of(!self.nodes.is_empty(), self.unread.is_empty()) }
+        if self.never_ran {
+            Verdict::NotApplicable
+        } else {
+            Verdict::of(!self.nodes.is_empty(), self.unread.is_empty())
+        }
     }
 
     fn describe(&self, component: &str, text: &str) -> String {
-        let place = if self.nodes.is_empty() { "no node".to_owned() } else { self.nodes.join(" ") };
+        let place = if self.nodes.is_empty() {
+            "no node".to_owned()
+        } else {
+            self.nodes.join(" ")
+        };
         let remark = match &self.unread[..] {
             [] if self.never_ran => format!(", because no {component} has run"),
             [] => String::new(),
@@ -168,9 +230,16 @@ impl Matches {
 }
 
 fn verdict(component: &str, texts: &Texts, evidence: &[Evidence]) -> Judgement {
-    let (verdicts, saw): (Vec<Verdict>, Vec<String>) = judge_texts(component, texts, evidence).into_iter().unzip();
+    let (verdicts, saw): (Vec<Verdict>, Vec<String>) =
+        judge_texts(component, texts, evidence).into_iter().unzip();
     let verdict = verdicts.into_iter().max().unwrap_or(Verdict::Inconclusive);
-    Judgement { name: format!("logs {component}"), verdict, wanted: words(texts), saw: saw.join(", "), evidence: Vec::new() }
+    Judgement {
+        name: format!("logs {component}"),
+        verdict,
+        wanted: words(texts),
+        saw: saw.join(", "),
+        evidence: Vec::new(),
+    }
 }
 
 /// The verdict on each text, with where it was found.
@@ -179,10 +248,17 @@ fn judge_texts(component: &str, texts: &Texts, evidence: &[Evidence]) -> Vec<(Ve
     let mut verdicts = Vec::new();
     for (index, text) in all.iter().enumerate() {
         // In a record, different secrets are the same mask. Their searches are in the order of the texts.
-        let later_alike = all[index + 1..].iter().filter(|later| *later == text).count();
+        let later_alike = all[index + 1..]
+            .iter()
+            .filter(|later| *later == text)
+            .count();
         let matches = Matches::from_evidence(evidence, component, text, later_alike);
 
-        let verdict = if index < texts.some.len() { matches.judge_some() } else { matches.judge_none() };
+        let verdict = if index < texts.some.len() {
+            matches.judge_some()
+        } else {
+            matches.judge_none()
+        };
         verdicts.push((verdict, matches.describe(component, text)));
     }
     verdicts
@@ -197,21 +273,38 @@ fn words(texts: &Texts) -> String {
 /// Searches the output of the kubeadm commands that joinder ran.
 fn search_kubeadm(seen: &Seen<'_>, text: &str) -> Matches {
     let from = seen.window.from;
-    let mut matches = Matches { never_ran: true, ..Matches::default() };
+    let mut matches = Matches {
+        never_ran: true,
+        ..Matches::default()
+    };
 
     for (name, node) in &seen.state.nodes {
-        if node.kubeadm.iter().all(|run| run.ended.is_some_and(|ended| ended < from)) {
+        if node
+            .kubeadm
+            .iter()
+            .all(|run| run.ended.is_some_and(|ended| ended < from))
+        {
             continue;
         }
         matches.never_ran = false;
 
-        let lines: Vec<&String> = node.lines.iter().filter(|(at, _)| *at >= from).map(|(_, line)| line).collect();
+        let lines: Vec<&String> = node
+            .lines
+            .iter()
+            .filter(|(at, _)| *at >= from)
+            .map(|(_, line)| line)
+            .collect();
         if lines.iter().any(|line| line.contains(text)) {
             matches.nodes.push(name.clone());
         } else if node.lines_dropped.is_some_and(|dropped| dropped >= from) {
-            matches.unread.push(format!("{name}: only its last {} lines were kept", lines.len()));
+            matches.unread.push(format!(
+                "{name}: only its last {} lines were kept",
+                lines.len()
+            ));
         } else if lines.is_empty() {
-            matches.unread.push(format!("{name}: no output was recorded"));
+            matches
+                .unread
+                .push(format!("{name}: no output was recorded"));
         }
     }
     matches
@@ -220,17 +313,35 @@ fn search_kubeadm(seen: &Seen<'_>, text: &str) -> Matches {
 /// Searches a component's logs in all nodes that have it.
 async fn search_nodes(ask: &Ask<'_>, component: &str, text: &str) -> Matches {
     let Some(cluster) = &ask.world.cluster else {
-        return Matches { unread: vec!["there is no cluster".to_owned()], ..Matches::default() };
+        return Matches {
+            unread: vec!["there is no cluster".to_owned()],
+            ..Matches::default()
+        };
     };
 
-    let running = ask.seen(|seen| seen.state.measures.running_before(component, ask.began, MEASURED_WITHIN));
-    let nodes = cluster.nodes.iter().filter(|node| component == "kubelet" || node.role.has_member());
+    let running = ask.seen(|seen| {
+        seen.state
+            .measures
+            .running_before(component, ask.began, MEASURED_WITHIN)
+    });
+    let nodes = cluster
+        .nodes
+        .iter()
+        .filter(|node| component == "kubelet" || node.role.has_member());
     let searches = nodes.map(async |node| {
-        let search = Search { component, text, from: ask.began.wall, was_running: running.contains(&node.name) };
+        let search = Search {
+            component,
+            text,
+            from: ask.began.wall,
+            was_running: running.contains(&node.name),
+        };
         (node.name.clone(), search.run_in(node).await)
     });
 
-    let mut matches = Matches { never_ran: true, ..Matches::default() };
+    let mut matches = Matches {
+        never_ran: true,
+        ..Matches::default()
+    };
     for (node, result) in join_all(searches).await {
         matches.never_ran &= matches!(result, Ok(SearchResult::NeverRan));
         match result {
@@ -253,28 +364,56 @@ mod tests {
 
     fn log(text: &str, nodes: &[&str], unread: &[&str]) -> Evidence {
         let own = |all: &[&str]| all.iter().map(|node| (*node).to_owned()).collect();
-        Evidence::Log { component: "etcd".into(), text: text.into(), nodes: own(nodes), unread: own(unread), never_ran: false }
+        Evidence::Log {
+            component: "etcd".into(),
+            text: text.into(),
+            nodes: own(nodes),
+            unread: own(unread),
+            never_ran: false,
+        }
     }
 
     #[test]
     fn some_and_none_are_opposites_and_what_was_not_read_decides_neither() {
         let judged = |nodes: &[&str], unread: &[&str]| {
             let judge = |texts| verdict("etcd", &texts, &[log("panic", nodes, unread)]).verdict;
-            let some = judge(Texts { some: vec!["panic".into()], none: vec![] });
-            (some, judge(Texts { some: vec![], none: vec!["panic".into()] }))
+            let some = judge(Texts {
+                some: vec!["panic".into()],
+                none: vec![],
+            });
+            (
+                some,
+                judge(Texts {
+                    some: vec![],
+                    none: vec!["panic".into()],
+                }),
+            )
         };
         assert_eq!(judged(&["cp-2"], &[]), (Verdict::Pass, Verdict::Fail));
         assert_eq!(judged(&[], &[]), (Verdict::Fail, Verdict::Pass));
-        assert_eq!(judged(&[], &["cp-1: gone"]), (Verdict::Inconclusive, Verdict::Inconclusive));
-        assert_eq!(judged(&["cp-2"], &["cp-1: gone"]), (Verdict::Pass, Verdict::Fail), "found is found");
+        assert_eq!(
+            judged(&[], &["cp-1: gone"]),
+            (Verdict::Inconclusive, Verdict::Inconclusive)
+        );
+        assert_eq!(
+            judged(&["cp-2"], &["cp-1: gone"]),
+            (Verdict::Pass, Verdict::Fail),
+            "found is found"
+        );
     }
 
     #[test]
     fn says_where_and_what_nobody_searched_for_is_inconclusive() {
-        let texts = Texts { some: vec!["a".into()], none: vec!["b".into()] };
+        let texts = Texts {
+            some: vec!["a".into()],
+            none: vec!["b".into()],
+        };
         let judged = verdict("etcd", &texts, &[log("a", &["cp-1"], &[])]);
         assert_eq!(judged.verdict, Verdict::Inconclusive);
-        assert_eq!(judged.saw, r#""a" on cp-1, "b" on no node, not read: nobody searched"#);
+        assert_eq!(
+            judged.saw,
+            r#""a" on cp-1, "b" on no node, not read: nobody searched"#
+        );
         assert_eq!(judged.wanted, r#""a" somewhere, "b" nowhere"#);
     }
 
@@ -283,15 +422,33 @@ mod tests {
         let judge = |lines: Option<usize>| {
             let mut state = ClusterState::default();
             let now = Stamp::now();
-            let started = lines.map(|_| Event::KubeadmStarted { node: "cp-2".into(), argv: Vec::new() });
-            let line = Event::KubeadmLine { node: "cp-2".into(), seen: now, line: "all well".into() };
+            let started = lines.map(|_| Event::KubeadmStarted {
+                node: "cp-2".into(),
+                argv: Vec::new(),
+            });
+            let line = Event::KubeadmLine {
+                node: "cp-2".into(),
+                seen: now,
+                line: "all well".into(),
+            };
             for event in started.into_iter().chain(vec![line; lines.unwrap_or(0)]) {
-                state.apply(&Entry { seq: 1, at: now, event });
+                state.apply(&Entry {
+                    seq: 1,
+                    at: now,
+                    event,
+                });
             }
 
             let topology = Topology::of(&ClusterSpec::default(), None).expect("a cluster");
             let window = Window { from: now, to: now };
-            let seen = Seen { state: &state, topology: &topology, versions: (None, None), window, ended: now, evidence: &[] };
+            let seen = Seen {
+                state: &state,
+                topology: &topology,
+                versions: (None, None),
+                window,
+                ended: now,
+                evidence: &[],
+            };
             search_kubeadm(&seen, "panic").judge_none()
         };
 

@@ -53,15 +53,29 @@ impl Expectation for LostWrites {
 
     /// Compares what was read with everything that was written in the run.
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let judgement =
-            |verdict, saw: String, evidence| vec![Judgement { name: "lostWrites".into(), verdict, wanted: self.describe(), saw, evidence }];
+        let judgement = |verdict, saw: String, evidence| {
+            vec![Judgement {
+                name: "lostWrites".into(),
+                verdict,
+                wanted: self.describe(),
+                saw,
+                evidence,
+            }]
+        };
         let nobody = Err("nothing was read".to_owned());
         let kept = match kept::of(seen).unwrap_or(&nobody) {
             Ok(kept) => kept,
-            Err(why) => return judgement(Verdict::Inconclusive, format!("could not read from etcd: {why}"), Vec::new()),
+            Err(why) => {
+                return judgement(
+                    Verdict::Inconclusive,
+                    format!("could not read from etcd: {why}"),
+                    Vec::new(),
+                );
+            }
         };
         let history = &seen.state.history;
-        let (mut all, mut undone, mut lost, mut unread) = (0_usize, 0_usize, Vec::<(String, u64)>::new(), Vec::new());
+        let (mut all, mut undone, mut lost, mut unread) =
+            (0_usize, 0_usize, Vec::<(String, u64)>::new(), Vec::new());
         for (before, list) in &history.own {
             let there = kept.own.get(before).map_or(&[][..], Vec::as_slice);
             for acked in list.iter().filter(|acked| acked.ended < kept.began) {
@@ -94,14 +108,24 @@ impl Expectation for LostWrites {
             }
         }
         let mut saw = format!("{} of {all} acknowledged writes are gone", lost.len());
-        let named: Vec<&str> = lost.iter().take(MOST_NAMED).map(|(name, _)| name.as_str()).collect();
+        let named: Vec<&str> = lost
+            .iter()
+            .take(MOST_NAMED)
+            .map(|(name, _)| name.as_str())
+            .collect();
         if !named.is_empty() {
             let more = lost.len().saturating_sub(MOST_NAMED);
-            let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+            let more = if more > 0 {
+                format!(" and {more} more")
+            } else {
+                String::new()
+            };
             saw = format!("{saw}: {}{more}", named.join(", "));
         }
         if undone > 0 {
-            saw = format!("{saw}; in addition, the restore has undone {undone} that came after the backup");
+            saw = format!(
+                "{saw}; in addition, the restore has undone {undone} that came after the backup"
+            );
         }
         let mut doubts = Vec::new();
         if all == 0 {
@@ -117,7 +141,11 @@ impl Expectation for LostWrites {
         if !doubts.is_empty() {
             saw = format!("{saw}; {}", doubts.join(", "));
         }
-        judgement(verdict, saw, lost.iter().take(MOST_SHOWN).map(|(_, seq)| *seq).collect())
+        judgement(
+            verdict,
+            saw,
+            lost.iter().take(MOST_SHOWN).map(|(_, seq)| *seq).collect(),
+        )
     }
 }
 
@@ -131,12 +159,25 @@ mod tests {
     use crate::sys::clock::Stamp;
 
     fn at(ms: u64) -> Stamp {
-        Stamp { mono: ms * 1_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: ms * 1_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     fn call(op: Op, key: &str, value: Option<u64>, ms: u64, end: CallEnd) -> ClientCall {
         let (client, node) = ("writer cp-1".to_owned(), "cp-1".to_owned());
-        ClientCall { client, node, op, key: key.to_owned(), value, began: at(ms), ended: at(ms + 5), end, revision: ms }
+        ClientCall {
+            client,
+            node,
+            op,
+            key: key.to_owned(),
+            value,
+            began: at(ms),
+            ended: at(ms + 5),
+            end,
+            revision: ms,
+        }
     }
 
     /// Writes 1 to 9 of the writer's own keys, one with an unknown result, and two of a register.
@@ -145,21 +186,40 @@ mod tests {
         let unknown = || CallEnd::Unknown { why: "late".into() };
         for n in 1..10 {
             let end = if n == 6 { unknown() } else { CallEnd::Ok };
-            record.history.called(n, &call(Op::Write, &format!("own/cp-1/{n}"), Some(n), n * 100, end));
+            record.history.called(
+                n,
+                &call(Op::Write, &format!("own/cp-1/{n}"), Some(n), n * 100, end),
+            );
         }
-        record.history.called(20, &call(Op::Write, "register/0", Some(5_001), 500, CallEnd::Ok));
-        record.history.called(21, &call(Op::Write, "register/0", Some(10_001), 600, CallEnd::Ok));
+        record.history.called(
+            20,
+            &call(Op::Write, "register/0", Some(5_001), 500, CallEnd::Ok),
+        );
+        record.history.called(
+            21,
+            &call(Op::Write, "register/0", Some(10_001), 600, CallEnd::Ok),
+        );
         record
     }
 
     fn kept(own: &[(u64, u64)], register: Option<u64>) -> Kept {
         let registers = vec![call(Op::Read, "register/0", register, 2_000, CallEnd::Ok)];
-        Kept { began: at(1_900), own: [("own/cp-1/".to_owned(), own.to_vec())].into(), registers }
+        Kept {
+            began: at(1_900),
+            own: [("own/cp-1/".to_owned(), own.to_vec())].into(),
+            registers,
+        }
     }
 
     fn judged_by(record: &ClusterState, kept: Result<Kept, String>) -> (Verdict, String, Vec<u64>) {
         let wanted = LostWrites { max: 0, when: None };
-        let judgement = test::judge_with(&wanted, record, (at(0), at(2_000)), &[Evidence::Kept { kept }]).remove(0);
+        let judgement = test::judge_with(
+            &wanted,
+            record,
+            (at(0), at(2_000)),
+            &[Evidence::Kept { kept }],
+        )
+        .remove(0);
         (judgement.verdict, judgement.saw, judgement.evidence)
     }
 
@@ -170,33 +230,85 @@ mod tests {
     #[test]
     fn what_was_acknowledged_is_there_and_what_was_not_need_not_be() {
         let whole = kept(&[(1, 9)], Some(10_001));
-        assert_eq!(judged(&record(), &whole), (Verdict::Pass, "0 of 9 acknowledged writes are gone".into(), vec![]));
-        assert_eq!(judged(&record(), &kept(&[(1, 5), (7, 9)], Some(10_001))).0, Verdict::Pass, "nobody knows of the sixth");
+        assert_eq!(
+            judged(&record(), &whole),
+            (
+                Verdict::Pass,
+                "0 of 9 acknowledged writes are gone".into(),
+                vec![]
+            )
+        );
+        assert_eq!(
+            judged(&record(), &kept(&[(1, 5), (7, 9)], Some(10_001))).0,
+            Verdict::Pass,
+            "nobody knows of the sixth"
+        );
         let (verdict, saw, evidence) = judged(&record(), &kept(&[(1, 3), (5, 9)], Some(10_001)));
         assert_eq!((verdict, evidence), (Verdict::Fail, vec![4]));
         assert_eq!(saw, "1 of 9 acknowledged writes are gone: own/cp-1/4");
-        assert_eq!(judged(&record(), &Kept { began: at(450), ..kept(&[(1, 3)], Some(10_001)) }).0, Verdict::Fail);
-        assert_eq!(judged(&record(), &Kept { began: at(405), ..kept(&[(1, 3)], Some(10_001)) }).0, Verdict::Pass, "read before its end");
+        assert_eq!(
+            judged(
+                &record(),
+                &Kept {
+                    began: at(450),
+                    ..kept(&[(1, 3)], Some(10_001))
+                }
+            )
+            .0,
+            Verdict::Fail
+        );
+        assert_eq!(
+            judged(
+                &record(),
+                &Kept {
+                    began: at(405),
+                    ..kept(&[(1, 3)], Some(10_001))
+                }
+            )
+            .0,
+            Verdict::Pass,
+            "read before its end"
+        );
     }
 
     #[test]
     fn writes_after_the_backup_of_a_restore_are_not_lost() {
-        let entry = |ms, event| Entry { seq: ms, at: at(ms), event };
+        let entry = |ms, event| Entry {
+            seq: ms,
+            at: at(ms),
+            event,
+        };
         let mut record = record();
-        let backup = Event::Worked { work: Work::Backup, on: "c".into(), began: at(700), took: Duration::ZERO };
+        let backup = Event::Worked {
+            work: Work::Backup,
+            on: "c".into(),
+            began: at(700),
+            took: Duration::ZERO,
+        };
         record.apply(&entry(710, backup));
         record.apply(&entry(1_000, Event::Restored {}));
         let (verdict, saw, _) = judged(&record, &kept(&[(1, 5)], Some(5_001)));
         assert_eq!(
             (verdict, &*saw),
-            (Verdict::Pass, "0 of 9 acknowledged writes are gone; in addition, the restore has undone 3 that came after the backup")
+            (
+                Verdict::Pass,
+                "0 of 9 acknowledged writes are gone; in addition, the restore has undone 3 that came after the backup"
+            )
         );
-        assert_eq!(judged(&record, &kept(&[(1, 4)], None)).0, Verdict::Fail, "the backup should have had the fifth");
+        assert_eq!(
+            judged(&record, &kept(&[(1, 4)], None)).0,
+            Verdict::Fail,
+            "the backup should have had the fifth"
+        );
     }
 
     #[test]
     fn a_register_holds_what_nothing_has_overwritten() {
-        for (value, verdict) in [(Some(10_001), Verdict::Pass), (Some(5_001), Verdict::Fail), (None, Verdict::Fail)] {
+        for (value, verdict) in [
+            (Some(10_001), Verdict::Pass),
+            (Some(5_001), Verdict::Fail),
+            (None, Verdict::Fail),
+        ] {
             let (judged, saw, _) = judged(&record(), &kept(&[(1, 9)], value));
             assert_eq!(judged, verdict, "{saw}");
         }
@@ -207,14 +319,23 @@ mod tests {
         let there = kept(&[(1, 5), (7, 9)], Some(10_001));
         let mut altered = record();
         assert_eq!(judged(&altered, &there).0, Verdict::Pass);
-        altered.history.called(6, &call(Op::Write, "own/cp-1/6", Some(6), 600, CallEnd::Ok));
+        altered
+            .history
+            .called(6, &call(Op::Write, "own/cp-1/6", Some(6), 600, CallEnd::Ok));
         assert_eq!(judged(&altered, &there).0, Verdict::Fail);
     }
 
     #[test]
     fn what_could_not_be_read_is_not_passed() {
-        assert_eq!(judged_by(&record(), Err("no voter".to_owned())).0, Verdict::Inconclusive);
-        assert_eq!(judged(&ClusterState::default(), &kept(&[], None)).0, Verdict::Inconclusive, "nothing was written");
+        assert_eq!(
+            judged_by(&record(), Err("no voter".to_owned())).0,
+            Verdict::Inconclusive
+        );
+        assert_eq!(
+            judged(&ClusterState::default(), &kept(&[], None)).0,
+            Verdict::Inconclusive,
+            "nothing was written"
+        );
         let mut unread = kept(&[(1, 9)], None);
         unread.registers[0].end = CallEnd::Failed { why: "late".into() };
         assert_eq!(judged(&record(), &unread).0, Verdict::Inconclusive);

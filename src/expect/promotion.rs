@@ -48,7 +48,11 @@ pub enum PromotionStart {
 
 impl Promotion {
     fn bounds(&self) -> Compare<Span> {
-        Compare { equals: None, min: self.min, max: self.max }
+        Compare {
+            equals: None,
+            min: self.min,
+            max: self.max,
+        }
     }
 }
 
@@ -58,8 +62,14 @@ impl Expectation for Promotion {
     }
 
     fn check(&self, at: &mut Check<'_, '_>) {
-        if !matches!(at.step, StepKind::Join(_) | StepKind::Scale | StepKind::Member | StepKind::Group) {
-            at.wrong_with("`promotion` is about learners that this task adds", "move it to a task with join, scale, member or group");
+        if !matches!(
+            at.step,
+            StepKind::Join(_) | StepKind::Scale | StepKind::Member | StepKind::Group
+        ) {
+            at.wrong_with(
+                "`promotion` is about learners that this task adds",
+                "move it to a task with join, scale, member or group",
+            );
         }
         if self.min.is_none() && self.max.is_none() {
             at.wrong_with("`promotion` expects nothing", "add min or max");
@@ -75,25 +85,52 @@ impl Expectation for Promotion {
         };
         let min = self.min.map(|min| format!(", at least {min}"));
         let max = self.max.map(|max| format!(", at most {max}"));
-        format!("from {start} to voter{}{}", min.unwrap_or_default(), max.unwrap_or_default())
+        format!(
+            "from {start} to voter{}{}",
+            min.unwrap_or_default(),
+            max.unwrap_or_default()
+        )
     }
 
     /// Judges each member that was added or promoted in the step.
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
         let (record, window) = (seen.state, seen.window);
-        let within = |life: &&Life, moment| life.sight(moment).is_some_and(|sight| window.holds(sight.at));
+        let within = |life: &&Life, moment| {
+            life.sight(moment)
+                .is_some_and(|sight| window.holds(sight.at))
+        };
         let noise = record.measures.noise(window.from, window.to);
-        let learners = record.lives.values().filter(|life| within(life, Moment::Announced) || within(life, Moment::Promoted));
-        let mut all: Vec<Judgement> = learners.map(|life| one(self, record, life, window.to, noise.as_ref())).collect();
+        let learners = record
+            .lives
+            .values()
+            .filter(|life| within(life, Moment::Announced) || within(life, Moment::Promoted));
+        let mut all: Vec<Judgement> = learners
+            .map(|life| one(self, record, life, window.to, noise.as_ref()))
+            .collect();
         if all.is_empty() {
             let saw = "no learner was seen in this step".to_owned();
             let name = "promotion".into();
-            return vec![Judgement { name, verdict: Verdict::Inconclusive, wanted: self.describe(), saw, evidence: Vec::new() }];
+            return vec![Judgement {
+                name,
+                verdict: Verdict::Inconclusive,
+                wanted: self.describe(),
+                saw,
+                evidence: Vec::new(),
+            }];
         }
 
         for node in joined_unobserved(seen) {
-            let (name, saw) = (format!("promotion {node}"), "it joined, but its member was never seen as a learner".to_owned());
-            all.push(Judgement { name, verdict: Verdict::Inconclusive, wanted: self.describe(), saw, evidence: Vec::new() });
+            let (name, saw) = (
+                format!("promotion {node}"),
+                "it joined, but its member was never seen as a learner".to_owned(),
+            );
+            all.push(Judgement {
+                name,
+                verdict: Verdict::Inconclusive,
+                wanted: self.describe(),
+                saw,
+                evidence: Vec::new(),
+            });
         }
         all
     }
@@ -104,8 +141,15 @@ fn joined_unobserved<'a>(seen: &Seen<'a>) -> Vec<&'a str> {
     let mut nodes = Vec::new();
     for (node, runs) in ends(seen.state, seen.window) {
         let has_joined = runs.last().is_some_and(|run| run.passed());
-        let is_control_plane = seen.state.nodes.get(node).is_some_and(|node| node.has_member);
-        let was_learner = seen.state.moments(node).is_some_and(|moments| moments.contains_key(&Moment::Announced));
+        let is_control_plane = seen
+            .state
+            .nodes
+            .get(node)
+            .is_some_and(|node| node.has_member);
+        let was_learner = seen
+            .state
+            .moments(node)
+            .is_some_and(|moments| moments.contains_key(&Moment::Announced));
 
         if has_joined && is_control_plane && !was_learner {
             nodes.push(node);
@@ -115,29 +159,57 @@ fn joined_unobserved<'a>(seen: &Seen<'a>) -> Vec<&'a str> {
 }
 
 /// Each moment may be earlier than its sample by up to the sampling interval; if that could change the verdict, it is inconclusive.
-fn one(wanted: &Promotion, record: &ClusterState, life: &Life, to: Stamp, noise: Option<&Noise>) -> Judgement {
+fn one(
+    wanted: &Promotion,
+    record: &ClusterState,
+    life: &Life,
+    to: Stamp,
+    noise: Option<&Noise>,
+) -> Judgement {
     let moment = match wanted.from {
         PromotionStart::Announced => Moment::Announced,
         PromotionStart::Started => Moment::Started,
     };
-    let who = if life.name.is_empty() { "a member without a name" } else { life.name.as_str() };
+    let who = if life.name.is_empty() {
+        "a member without a name"
+    } else {
+        life.name.as_str()
+    };
     let judgement = |verdict, saw: String, evidence| {
         let name = format!("promotion {who}");
-        Judgement { name, verdict, wanted: wanted.describe(), saw, evidence }
+        Judgement {
+            name,
+            verdict,
+            wanted: wanted.describe(),
+            saw,
+            evidence,
+        }
     };
     let Some(start) = life.sight(moment) else {
         return judgement(Verdict::Fail, "it never started".into(), Vec::new());
     };
     let Some(end) = life.sight(Moment::Promoted) else {
-        let event = if wanted.from == PromotionStart::Started { "started" } else { "was added" };
-        let saw = format!("still a learner {} after it {event}", human(to.since(start.at)));
+        let event = if wanted.from == PromotionStart::Started {
+            "started"
+        } else {
+            "was added"
+        };
+        let saw = format!(
+            "still a learner {} after it {event}",
+            human(to.since(start.at))
+        );
         return judgement(Verdict::Fail, saw, vec![start.seq]);
     };
     let took = end.at.since(start.at);
     let evidence = vec![start.seq, end.seq];
     // An earlier start makes the time longer, an earlier end makes it shorter.
     let (least, most) = (took.saturating_sub(end.unsure), took + start.unsure);
-    let verdict = noise::bound(record, &wanted.bounds(), (least, most), noise.is_some_and(|noise| noise.slow_disk));
+    let verdict = noise::bound(
+        record,
+        &wanted.bounds(),
+        (least, most),
+        noise.is_some_and(|noise| noise.slow_disk),
+    );
     let saw = format!("{} ({} to {})", human(took), human(least), human(most));
     judgement(verdict, noise::mention(saw, verdict, noise), evidence)
 }
@@ -151,15 +223,31 @@ mod tests {
     use crate::expect::table::test;
 
     fn at(ms: u64) -> Stamp {
-        Stamp { mono: ms * 1_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: ms * 1_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     /// A record of one learner that was added at 1 s and promoted at `promoted`, with samples at this interval.
     fn record(promoted: Option<u64>, gap: u64) -> ClusterState {
         let mut record = ClusterState::default();
         let mut see = |seq, ms, name: &str, learner| {
-            let members = Some(vec![Member { id: MemberId(2), name: name.into(), peer_urls: vec![], learner }]);
-            let sample = EtcdSample { seen: at(ms), members, status: None, error: None, gap_ms: Some(gap), looks: 1, missed: 0 };
+            let members = Some(vec![Member {
+                id: MemberId(2),
+                name: name.into(),
+                peer_urls: vec![],
+                learner,
+            }]);
+            let sample = EtcdSample {
+                seen: at(ms),
+                members,
+                status: None,
+                error: None,
+                gap_ms: Some(gap),
+                looks: 1,
+                missed: 0,
+            };
             record.sample(seq, "cp-1", &sample);
         };
         see(1, 1_000, "", true);
@@ -172,17 +260,35 @@ mod tests {
 
     fn verdict(record: &ClusterState, min: u64, max: u64) -> (Verdict, String) {
         let bound = |s| Some(Span(Duration::from_secs(s)));
-        let wanted = Promotion { from: PromotionStart::Announced, min: bound(min), max: bound(max), when: None };
+        let wanted = Promotion {
+            from: PromotionStart::Announced,
+            min: bound(min),
+            max: bound(max),
+            when: None,
+        };
         let judged = test::judge(&wanted, record, (at(0), at(60_000))).remove(0);
         (judged.verdict, judged.saw)
     }
 
     #[test]
     fn passes_and_fails_by_the_clock_from_announced() {
-        assert_eq!(verdict(&record(Some(4_000), 100), 0, 5), (Verdict::Pass, "3.0s (2.9s to 3.1s)".into()));
+        assert_eq!(
+            verdict(&record(Some(4_000), 100), 0, 5),
+            (Verdict::Pass, "3.0s (2.9s to 3.1s)".into())
+        );
         assert_eq!(verdict(&record(Some(9_000), 100), 0, 5).0, Verdict::Fail);
-        assert_eq!(verdict(&record(Some(4_000), 100), 4, 5).0, Verdict::Fail, "too fast");
-        assert_eq!(verdict(&record(None, 100), 0, 5), (Verdict::Fail, "still a learner 59.0s after it was added".into()));
+        assert_eq!(
+            verdict(&record(Some(4_000), 100), 4, 5).0,
+            Verdict::Fail,
+            "too fast"
+        );
+        assert_eq!(
+            verdict(&record(None, 100), 0, 5),
+            (
+                Verdict::Fail,
+                "still a learner 59.0s after it was added".into()
+            )
+        );
     }
 
     #[test]
@@ -190,37 +296,91 @@ mod tests {
         // samples were 2 s apart, so it took 1 to 5 s
         let noisy = |gap| {
             let mut noisy = record(Some(4_000), gap);
-            let looks = EtcdSample { seen: at(3_000), members: None, status: None, error: None, gap_ms: None, looks: 1, missed: 9 };
+            let looks = EtcdSample {
+                seen: at(3_000),
+                members: None,
+                status: None,
+                error: None,
+                gap_ms: None,
+                looks: 1,
+                missed: 9,
+            };
             noisy.measures.looked("cp-1", &looks);
             noisy
         };
         let words = "9 of 13 samples of etcd on cp-1 could not be taken in time";
-        assert_eq!(verdict(&noisy(2_000), 0, 4), (Verdict::Inconclusive, format!("3.0s (1.0s to 5.0s); but {words}")));
-        assert_eq!(verdict(&noisy(2_000), 0, 5), (Verdict::Pass, format!("3.0s (1.0s to 5.0s); the verdict holds although {words}")));
-        assert_eq!(verdict(&noisy(100), 0, 2).0, Verdict::Fail, "at the best it was too long");
+        assert_eq!(
+            verdict(&noisy(2_000), 0, 4),
+            (
+                Verdict::Inconclusive,
+                format!("3.0s (1.0s to 5.0s); but {words}")
+            )
+        );
+        assert_eq!(
+            verdict(&noisy(2_000), 0, 5),
+            (
+                Verdict::Pass,
+                format!("3.0s (1.0s to 5.0s); the verdict holds although {words}")
+            )
+        );
+        assert_eq!(
+            verdict(&noisy(100), 0, 2).0,
+            Verdict::Fail,
+            "at the best it was too long"
+        );
     }
 
     #[test]
     fn a_slow_disk_explains_a_long_time_and_no_short_one() {
         let mut slow = record(Some(4_000), 100);
-        let metrics = crate::event::EtcdMetrics { fsync_p99: Some(0.512), ..Default::default() };
+        let metrics = crate::event::EtcdMetrics {
+            fsync_p99: Some(0.512),
+            ..Default::default()
+        };
         slow.measures.metrics("cp-1", at(0), &metrics);
         let wanted = |max| {
             let max = Some(Span(Duration::from_secs(max)));
-            let wanted = Promotion { from: PromotionStart::Announced, min: None, max, when: None };
+            let wanted = Promotion {
+                from: PromotionStart::Announced,
+                min: None,
+                max,
+                when: None,
+            };
             test::judge(&wanted, &slow, (at(500), at(60_000))).remove(0)
         };
         assert_eq!(wanted(30).verdict, Verdict::Pass, "far below");
         assert_eq!(wanted(2).verdict, Verdict::Inconclusive);
-        assert!(wanted(2).saw.contains("; but the disk was slow"), "{}", wanted(2).saw);
+        assert!(
+            wanted(2).saw.contains("; but the disk was slow"),
+            "{}",
+            wanted(2).saw
+        );
     }
 
     #[test]
     fn is_inconclusive_where_the_sampling_interval_could_change_it() {
-        assert_eq!(verdict(&record(Some(5_900), 200), 0, 5).0, Verdict::Inconclusive);
-        assert_eq!(verdict(&record(Some(6_100), 200), 0, 5).0, Verdict::Inconclusive);
-        assert_eq!(verdict(&record(Some(4_000), 200), 0, 5).0, Verdict::Pass, "far from the bound");
-        assert_eq!(verdict(&record(Some(4_000), 3_000), 2, 5).0, Verdict::Inconclusive, "could be anything");
-        assert_eq!(verdict(&ClusterState::default(), 0, 5).0, Verdict::Inconclusive, "nothing was seen");
+        assert_eq!(
+            verdict(&record(Some(5_900), 200), 0, 5).0,
+            Verdict::Inconclusive
+        );
+        assert_eq!(
+            verdict(&record(Some(6_100), 200), 0, 5).0,
+            Verdict::Inconclusive
+        );
+        assert_eq!(
+            verdict(&record(Some(4_000), 200), 0, 5).0,
+            Verdict::Pass,
+            "far from the bound"
+        );
+        assert_eq!(
+            verdict(&record(Some(4_000), 3_000), 2, 5).0,
+            Verdict::Inconclusive,
+            "could be anything"
+        );
+        assert_eq!(
+            verdict(&ClusterState::default(), 0, 5).0,
+            Verdict::Inconclusive,
+            "nothing was seen"
+        );
     }
 }

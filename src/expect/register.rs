@@ -30,15 +30,23 @@ pub(super) enum Wrong {
 impl<'a> Writes<'a> {
     pub(super) fn of(register: &'a Register) -> Self {
         let writes = || register.calls.iter().filter(|call| call.op == Op::Write);
-        let by_value = writes().filter_map(|call| Some((call.value?, call))).collect();
-        let mut latest: Vec<(Stamp, &RegisterCall)> = writes().filter_map(|call| Some((call.ended?, call))).collect();
+        let by_value = writes()
+            .filter_map(|call| Some((call.value?, call)))
+            .collect();
+        let mut latest: Vec<(Stamp, &RegisterCall)> = writes()
+            .filter_map(|call| Some((call.ended?, call)))
+            .collect();
         latest.sort_by_key(|(ended, _)| *ended);
         for at in 1..latest.len() {
             if latest[at - 1].1.began > latest[at].1.began {
                 latest[at].1 = latest[at - 1].1;
             }
         }
-        Self { by_value, latest, whole: register.forgotten.is_none() }
+        Self {
+            by_value,
+            latest,
+            whole: register.forgotten.is_none(),
+        }
     }
 
     /// Of the writes acknowledged before `at`, the one that started last.
@@ -48,12 +56,25 @@ impl<'a> Writes<'a> {
     }
 
     /// What is wrong if a read that started at `began` returns this value.
-    pub(super) fn wrong(&self, history: &History, key: &str, value: Option<u64>, began: Stamp) -> Option<Wrong> {
+    pub(super) fn wrong(
+        &self,
+        history: &History,
+        key: &str,
+        value: Option<u64>,
+        began: Stamp,
+    ) -> Option<Wrong> {
         let last = self.before(began);
-        let superseded = |write: &RegisterCall| Wrong::Superseded { by: write.value.unwrap_or(0), seq: write.seq };
-        let Some(value) = value else { return last.map(superseded) };
+        let superseded = |write: &RegisterCall| Wrong::Superseded {
+            by: write.value.unwrap_or(0),
+            seq: write.seq,
+        };
+        let Some(value) = value else {
+            return last.map(superseded);
+        };
         match self.by_value.get(&value) {
-            Some(write) => last.filter(|last| write.ended.is_some_and(|ended| ended < last.began)).map(superseded),
+            Some(write) => last
+                .filter(|last| write.ended.is_some_and(|ended| ended < last.began))
+                .map(superseded),
             // its write may not have been recorded
             None if !self.whole || history.unreported(key, value).is_some() => None,
             None => Some(Wrong::Unwritten),

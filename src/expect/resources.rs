@@ -55,17 +55,33 @@ pub struct Amount<T> {
 
 impl<T: Comparable> Amount<T> {
     fn select<U>(&self, kind: fn(Limit<T>) -> Option<U>) -> Compare<U> {
-        Compare { equals: self.equals.and_then(kind), min: self.min.and_then(kind), max: self.max.and_then(kind) }
+        Compare {
+            equals: self.equals.and_then(kind),
+            min: self.min.and_then(kind),
+            max: self.max.and_then(kind),
+        }
     }
 
     /// The absolute bounds.
     fn bounds(&self) -> Compare<T> {
-        self.select(|limit| if let Limit::Is(amount) = limit { Some(amount) } else { None })
+        self.select(|limit| {
+            if let Limit::Is(amount) = limit {
+                Some(amount)
+            } else {
+                None
+            }
+        })
     }
 
     /// The bounds in percent.
     fn ratios(&self) -> Compare<Percent> {
-        self.select(|limit| if let Limit::Times(percent) = limit { Some(percent) } else { None })
+        self.select(|limit| {
+            if let Limit::Times(percent) = limit {
+                Some(percent)
+            } else {
+                None
+            }
+        })
     }
 }
 
@@ -101,7 +117,10 @@ impl<T: JsonSchema> JsonSchema for Limit<T> {
         format!("Limit_{}", T::schema_name()).into()
     }
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let (amount, percent) = (generator.subschema_for::<T>(), generator.subschema_for::<Percent>());
+        let (amount, percent) = (
+            generator.subschema_for::<T>(),
+            generator.subschema_for::<Percent>(),
+        );
         json_schema!({"description": "An amount; with ratioTo a percentage", "anyOf": [amount, percent]})
     }
 }
@@ -144,8 +163,14 @@ pub struct Resources {
 impl Resources {
     /// The components with bounds, by name.
     pub fn each(&self) -> impl Iterator<Item = (&'static str, &Amounts)> {
-        let all = [("node", &self.node), ("etcd", &self.etcd), ("kube-apiserver", &self.kube_apiserver), ("kubelet", &self.kubelet)];
-        all.into_iter().filter_map(|(name, amounts)| Some((name, amounts.as_ref()?)))
+        let all = [
+            ("node", &self.node),
+            ("etcd", &self.etcd),
+            ("kube-apiserver", &self.kube_apiserver),
+            ("kubelet", &self.kubelet),
+        ];
+        all.into_iter()
+            .filter_map(|(name, amounts)| Some((name, amounts.as_ref()?)))
     }
 }
 
@@ -178,11 +203,16 @@ impl Expectation for Resources {
 
     fn check(&self, at: &mut Check<'_, '_>) {
         if self.each().next().is_none() {
-            at.wrong_with("`resources` expects nothing", "add node, etcd, kube-apiserver or kubelet");
+            at.wrong_with(
+                "`resources` expects nothing",
+                "add node, etcd, kube-apiserver or kubelet",
+            );
         }
         for (component, amounts) in self.each() {
             if at.nodes.is_etcd_alone() && component.starts_with("kube") {
-                at.key(component).wrong(format!("there is no {component}, because this cluster has only etcd"));
+                at.key(component).wrong(format!(
+                    "there is no {component}, because this cluster has only etcd"
+                ));
             }
             amounts.check(component, &mut at.key(component));
         }
@@ -190,21 +220,29 @@ impl Expectation for Resources {
 
     fn describe(&self) -> String {
         let parts = self.each().map(|(component, amounts)| {
-            let all = amounts.each().map(|(key, _, amount)| format!("{key} {}", amount.limits()));
+            let all = amounts
+                .each()
+                .map(|(key, _, amount)| format!("{key} {}", amount.limits()));
             format!("{component}: {}", all.collect::<Vec<_>>().join(", "))
         });
         parts.collect::<Vec<_>>().join("; ")
     }
 
     async fn gather(&self, ask: &Ask<'_>) {
-        ask.until_seen(MEASUREMENT_TIMEOUT, |seen| self.judge(seen).iter().all(|judgement| judgement.verdict != Verdict::Inconclusive))
-            .await;
+        ask.until_seen(MEASUREMENT_TIMEOUT, |seen| {
+            self.judge(seen)
+                .iter()
+                .all(|judgement| judgement.verdict != Verdict::Inconclusive)
+        })
+        .await;
     }
 
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let all = self
-            .each()
-            .flat_map(|(component, amounts)| amounts.each().map(move |(key, measure, amount)| amount.judge(component, key, measure, seen)));
+        let all = self.each().flat_map(|(component, amounts)| {
+            amounts
+                .each()
+                .map(move |(key, measure, amount)| amount.judge(component, key, measure, seen))
+        });
         all.collect()
     }
 }
@@ -217,14 +255,23 @@ impl Amounts {
         }
         let all = [
             ("rss", Measure::Rss, any(self.rss.as_ref())),
-            ("workingSet", Measure::WorkingSet, any(self.working_set.as_ref())),
+            (
+                "workingSet",
+                Measure::WorkingSet,
+                any(self.working_set.as_ref()),
+            ),
             ("peak", Measure::Peak, any(self.peak.as_ref())),
             ("cpuSeconds", Measure::Cpu, any(self.cpu_seconds.as_ref())),
-            ("peerBytes", Measure::PeerBytes, any(self.peer_bytes.as_ref())),
+            (
+                "peerBytes",
+                Measure::PeerBytes,
+                any(self.peer_bytes.as_ref()),
+            ),
             ("dbSize", Measure::DbSize, any(self.db_size.as_ref())),
             ("fsyncP99", Measure::FsyncP99, any(self.fsync_p99.as_ref())),
         ];
-        all.into_iter().filter_map(|(key, measure, amount)| Some((key, measure, amount?)))
+        all.into_iter()
+            .filter_map(|(key, measure, amount)| Some((key, measure, amount?)))
     }
 
     fn check(&self, component: &str, at: &mut Check<'_, '_>) {
@@ -235,9 +282,16 @@ impl Amounts {
             let at = &mut at.key(key);
             amount.check(at);
             if amount.is_ratio() && measure.is_counter() {
-                at.key("ratioTo").wrong(format!("`{key}` is counted during the task, so there is no earlier value"));
+                at.key("ratioTo").wrong(format!(
+                    "`{key}` is counted during the task, so there is no earlier value"
+                ));
             }
-            if component != "etcd" && matches!(measure, Measure::PeerBytes | Measure::DbSize | Measure::FsyncP99) {
+            if component != "etcd"
+                && matches!(
+                    measure,
+                    Measure::PeerBytes | Measure::DbSize | Measure::FsyncP99
+                )
+            {
                 at.wrong(format!("only etcd has `{key}`"));
             }
         }
@@ -272,7 +326,11 @@ trait Bounded {
 
 /// Whether a value breaks its bounds. Of a value that may be higher than measured, only the upper bound can be judged.
 fn breaks<T: Comparable>(bounds: Compare<T>, value: T, may_be_higher: bool) -> bool {
-    if may_be_higher { bounds.equals.or(bounds.max).is_some_and(|max| value > max) } else { !bounds.holds(value) }
+    if may_be_higher {
+        bounds.equals.or(bounds.max).is_some_and(|max| value > max)
+    } else {
+        !bounds.holds(value)
+    }
 }
 
 /// Judges the values by node, or their sum. `before`: the values that percentages refer to.
@@ -283,22 +341,36 @@ fn judge_values<T: Unit>(
     unmeasured: &BTreeMap<String, Unmeasured>,
 ) -> (Verdict, String) {
     let is_sum = wanted.of == Of::Sum;
-    let sum_before_is_unknown = is_sum && unmeasured.values().any(|why| *why == Unmeasured::NoEarlierValue);
+    let sum_before_is_unknown = is_sum
+        && unmeasured
+            .values()
+            .any(|why| *why == Unmeasured::NoEarlierValue);
 
     let (mut fails, mut parts) = (false, Vec::new());
     for (node, value) in values {
         let amount = T::of(*value);
         let may_be_higher = unmeasured.contains_key(node) || is_sum && !unmeasured.is_empty();
 
-        match before.map(|before| before.get(node).copied().filter(|before| *before > 0 && !sum_before_is_unknown)) {
+        match before.map(|before| {
+            before
+                .get(node)
+                .copied()
+                .filter(|before| *before > 0 && !sum_before_is_unknown)
+        }) {
             None => {
                 fails |= breaks(wanted.bounds(), amount, may_be_higher);
                 parts.push(format!("{node} {amount}"));
             }
             Some(Some(before)) => {
-                let percent = Percent(u64::try_from(u128::from(*value) * 100 / u128::from(before)).unwrap_or(u64::MAX));
+                let percent = Percent(
+                    u64::try_from(u128::from(*value) * 100 / u128::from(before))
+                        .unwrap_or(u64::MAX),
+                );
                 fails |= breaks(wanted.ratios(), percent, may_be_higher);
-                parts.push(format!("{node} {percent}, {} before and {amount} then", T::of(before)));
+                parts.push(format!(
+                    "{node} {percent}, {} before and {amount} then",
+                    T::of(before)
+                ));
             }
             // the component has started during the task, or the node is among the unmeasured ones
             Some(None) => {}
@@ -310,7 +382,14 @@ fn judge_values<T: Unit>(
         parts.extend(unmeasured.iter().map(|(node, why)| format!("{node} {why}")));
     }
     if parts.is_empty() {
-        parts.push(if values.is_empty() { "nothing was measured" } else { "nothing was measured before the step" }.to_owned());
+        parts.push(
+            if values.is_empty() {
+                "nothing was measured"
+            } else {
+                "nothing was measured before the step"
+            }
+            .to_owned(),
+        );
     }
     (verdict, parts.join(", "))
 }
@@ -321,13 +400,30 @@ impl<T: Unit> Bounded for Amount<T> {
     }
 
     fn check(&self, at: &mut Check<'_, '_>) {
-        let has = |percentage| [self.equals, self.min, self.max].into_iter().flatten().any(|l| matches!(l, Limit::Times(_)) == percentage);
+        let has = |percentage| {
+            [self.equals, self.min, self.max]
+                .into_iter()
+                .flatten()
+                .any(|l| matches!(l, Limit::Times(_)) == percentage)
+        };
         match self.ratio_to {
-            None if has(true) => at.wrong_with("a percentage needs another amount", "add `ratioTo: before`, or write an amount"),
-            Some(_) if has(false) => at.wrong_with("with `ratioTo` bounds are percentages", "write them as in `max: 150%`"),
-            Some(RatioTo::Before) if self.over == Over::Run => at.key("over").wrong("there is no value before the run"),
+            None if has(true) => at.wrong_with(
+                "a percentage needs another amount",
+                "add `ratioTo: before`, or write an amount",
+            ),
+            Some(_) if has(false) => at.wrong_with(
+                "with `ratioTo` bounds are percentages",
+                "write them as in `max: 150%`",
+            ),
+            Some(RatioTo::Before) if self.over == Over::Run => {
+                at.key("over").wrong("there is no value before the run")
+            }
             _ => {
-                if let Some(why) = if self.is_ratio() { self.ratios().wrong() } else { self.bounds().wrong() } {
+                if let Some(why) = if self.is_ratio() {
+                    self.ratios().wrong()
+                } else {
+                    self.bounds().wrong()
+                } {
                     at.wrong(why);
                 }
             }
@@ -346,17 +442,30 @@ impl<T: Unit> Bounded for Amount<T> {
         let (from, to) = seen.window.over(self.over);
         let whose = |all: BTreeMap<String, u64>| -> BTreeMap<String, u64> {
             match self.of {
-                Of::Sum if !all.is_empty() => BTreeMap::from([("all nodes".to_owned(), all.values().sum())]),
+                Of::Sum if !all.is_empty() => {
+                    BTreeMap::from([("all nodes".to_owned(), all.values().sum())])
+                }
                 Of::Each | Of::Sum => all,
                 Of::Leader => {
                     let leader = record.leader_at(to);
-                    all.into_iter().filter(|(node, _)| leader.as_ref() == Some(node)).collect()
+                    all.into_iter()
+                        .filter(|(node, _)| leader.as_ref() == Some(node))
+                        .collect()
                 }
             }
         };
         let meant = whose(record.measures.of(component, measure, from, to));
-        let before = self.ratio_to.map(|_| whose(record.measures.before(component, measure, from)));
-        let coverage = Coverage { state: record, component, measure, from, to, needs_earlier: self.is_ratio() };
+        let before = self
+            .ratio_to
+            .map(|_| whose(record.measures.before(component, measure, from)));
+        let coverage = Coverage {
+            state: record,
+            component,
+            measure,
+            from,
+            to,
+            needs_earlier: self.is_ratio(),
+        };
         let mut unmeasured = coverage.unmeasured_nodes();
         if self.of == Of::Leader {
             unmeasured.retain(|node, _| record.leader_at(to).as_ref() == Some(node));
@@ -368,21 +477,36 @@ impl<T: Unit> Bounded for Amount<T> {
             Of::Sum => " on all nodes together",
             Of::Leader => " on the leader's node",
         };
-        let over = if self.over == Over::Run { ", since the start of the run" } else { "" };
+        let over = if self.over == Over::Run {
+            ", since the start of the run"
+        } else {
+            ""
+        };
         let wanted = format!("{}{of}{over}", self.limits());
-        Judgement { name: format!("resources {component} {key}"), verdict, wanted, saw, evidence: Vec::new() }
+        Judgement {
+            name: format!("resources {component} {key}"),
+            verdict,
+            wanted,
+            saw,
+            evidence: Vec::new(),
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{ClusterState, EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage};
+    use crate::event::{
+        ClusterState, EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage,
+    };
     use crate::expect::table::test;
     use crate::sys::clock::Stamp;
 
     fn at(s: u64) -> Stamp {
-        Stamp { mono: s * 1_000_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: s * 1_000_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     /// Two nodes, the second of which is the leader: at most 100 and 200 MiB in the step, more before it.
@@ -390,55 +514,132 @@ mod tests {
         let mut record = ClusterState::default();
         for (node, factor) in [("cp-1", 1), ("cp-2", 2)] {
             for (s, rss) in [(1, 500), (11, 90), (12, 100)] {
-                let usage = Usage { cpu_us: s * factor * 1_000_000, rss: (rss * factor) << 20, ..Usage::default() };
+                let usage = Usage {
+                    cpu_us: s * factor * 1_000_000,
+                    rss: (rss * factor) << 20,
+                    ..Usage::default()
+                };
                 record.measures.used(node, "etcd", at(s), &usage);
             }
-            let metrics = EtcdMetrics { fsync_p99: Some(0.004), db_size: 1 << 20, ..EtcdMetrics::default() };
+            let metrics = EtcdMetrics {
+                fsync_p99: Some(0.004),
+                db_size: 1 << 20,
+                ..EtcdMetrics::default()
+            };
             record.measures.metrics(node, at(12), &metrics);
         }
-        let member = |id, name: &str| Member { id: MemberId(id), name: name.into(), ..Member::default() };
-        let status = Some(MemberStatus { id: MemberId(1), leader: MemberId(2), term: 2, ..MemberStatus::default() });
+        let member = |id, name: &str| Member {
+            id: MemberId(id),
+            name: name.into(),
+            ..Member::default()
+        };
+        let status = Some(MemberStatus {
+            id: MemberId(1),
+            leader: MemberId(2),
+            term: 2,
+            ..MemberStatus::default()
+        });
         let members = Some(vec![member(1, "cp-1"), member(2, "cp-2")]);
-        record.sample(1, "cp-1", &EtcdSample { seen: at(12), members, status, error: None, gap_ms: None, looks: 1, missed: 0 });
+        record.sample(
+            1,
+            "cp-1",
+            &EtcdSample {
+                seen: at(12),
+                members,
+                status,
+                error: None,
+                gap_ms: None,
+                looks: 1,
+                missed: 0,
+            },
+        );
         record
     }
 
     fn verdict(amounts: Amounts) -> (Verdict, String) {
-        let wanted = Resources { etcd: Some(amounts), ..Resources::default() };
+        let wanted = Resources {
+            etcd: Some(amounts),
+            ..Resources::default()
+        };
         let judged = test::judge(&wanted, &record(), (at(10), at(20))).remove(0);
         (judged.verdict, judged.saw)
     }
 
     fn rss(max: u64, over: Over, of: Of) -> Amounts {
-        let amount = Amount { equals: None, min: None, max: Some(Limit::Is(Size(max << 20))), ratio_to: None, over, of };
-        Amounts { rss: Some(amount), ..Amounts::default() }
+        let amount = Amount {
+            equals: None,
+            min: None,
+            max: Some(Limit::Is(Size(max << 20))),
+            ratio_to: None,
+            over,
+            of,
+        };
+        Amounts {
+            rss: Some(amount),
+            ..Amounts::default()
+        }
     }
 
     #[test]
     fn bounds_hold_for_each_for_the_sum_and_for_the_leader() {
-        assert_eq!(verdict(rss(200, Over::Step, Of::Each)), (Verdict::Pass, "cp-1 100MiB, cp-2 200MiB".into()));
-        assert_eq!(verdict(rss(199, Over::Step, Of::Each)).0, Verdict::Fail, "one of them");
-        assert_eq!(verdict(rss(300, Over::Step, Of::Sum)), (Verdict::Pass, "all nodes 300MiB".into()));
+        assert_eq!(
+            verdict(rss(200, Over::Step, Of::Each)),
+            (Verdict::Pass, "cp-1 100MiB, cp-2 200MiB".into())
+        );
+        assert_eq!(
+            verdict(rss(199, Over::Step, Of::Each)).0,
+            Verdict::Fail,
+            "one of them"
+        );
+        assert_eq!(
+            verdict(rss(300, Over::Step, Of::Sum)),
+            (Verdict::Pass, "all nodes 300MiB".into())
+        );
         assert_eq!(verdict(rss(299, Over::Step, Of::Sum)).0, Verdict::Fail);
-        assert_eq!(verdict(rss(200, Over::Step, Of::Leader)), (Verdict::Pass, "cp-2 200MiB".into()));
+        assert_eq!(
+            verdict(rss(200, Over::Step, Of::Leader)),
+            (Verdict::Pass, "cp-2 200MiB".into())
+        );
         assert_eq!(verdict(rss(199, Over::Step, Of::Leader)).0, Verdict::Fail);
     }
 
     #[test]
     fn the_run_has_more_than_the_step() {
-        assert_eq!(verdict(rss(999, Over::Run, Of::Each)).0, Verdict::Fail, "1000 MiB before the step");
+        assert_eq!(
+            verdict(rss(999, Over::Run, Of::Each)).0,
+            Verdict::Fail,
+            "1000 MiB before the step"
+        );
         assert_eq!(verdict(rss(1_000, Over::Run, Of::Each)).0, Verdict::Pass);
     }
 
     #[test]
     fn counters_are_what_was_used_meanwhile_and_units_are_kept() {
-        let amount =
-            |max| Amount { equals: None, min: None, max: Some(Limit::Is(Span(max))), ratio_to: None, over: Over::Step, of: Of::Each };
-        let cpu = |s| Amounts { cpu_seconds: Some(amount(Duration::from_secs(s))), ..Amounts::default() };
-        assert_eq!(verdict(cpu(22)), (Verdict::Pass, "cp-1 11.0s, cp-2 22.0s".into()));
+        let amount = |max| Amount {
+            equals: None,
+            min: None,
+            max: Some(Limit::Is(Span(max))),
+            ratio_to: None,
+            over: Over::Step,
+            of: Of::Each,
+        };
+        let cpu = |s| Amounts {
+            cpu_seconds: Some(amount(Duration::from_secs(s))),
+            ..Amounts::default()
+        };
+        assert_eq!(
+            verdict(cpu(22)),
+            (Verdict::Pass, "cp-1 11.0s, cp-2 22.0s".into())
+        );
         assert_eq!(verdict(cpu(21)).0, Verdict::Fail);
-        let fsync = |ms| Amounts { fsync_p99: Some(amount(Duration::from_millis(ms))), ..Amounts::default() };
-        assert_eq!(verdict(fsync(4)), (Verdict::Pass, "cp-1 4ms, cp-2 4ms".into()));
+        let fsync = |ms| Amounts {
+            fsync_p99: Some(amount(Duration::from_millis(ms))),
+            ..Amounts::default()
+        };
+        assert_eq!(
+            verdict(fsync(4)),
+            (Verdict::Pass, "cp-1 4ms, cp-2 4ms".into())
+        );
         assert_eq!(verdict(fsync(3)).0, Verdict::Fail);
     }
 
@@ -446,26 +647,72 @@ mod tests {
     fn ratios_are_to_the_last_value_before_the_step() {
         let of = |max, of| {
             let max = Some(Limit::Times(Percent(max)));
-            let rss = Some(Amount { equals: None, min: None, max, ratio_to: Some(RatioTo::Before), over: Over::Step, of });
-            verdict(Amounts { rss, ..Amounts::default() })
+            let rss = Some(Amount {
+                equals: None,
+                min: None,
+                max,
+                ratio_to: Some(RatioTo::Before),
+                over: Over::Step,
+                of,
+            });
+            verdict(Amounts {
+                rss,
+                ..Amounts::default()
+            })
         };
         // 500 and 1000 MiB before the step, 100 and 200 during it
-        let saw = "cp-1 20%, 500MiB before and 100MiB then, cp-2 20%, 1000MiB before and 200MiB then";
+        let saw =
+            "cp-1 20%, 500MiB before and 100MiB then, cp-2 20%, 1000MiB before and 200MiB then";
         assert_eq!(of(20, Of::Each), (Verdict::Pass, saw.into()));
         assert_eq!(of(19, Of::Each).0, Verdict::Fail);
-        assert_eq!(of(20, Of::Sum), (Verdict::Pass, "all nodes 20%, 1.4GiB before and 300MiB then".into()));
+        assert_eq!(
+            of(20, Of::Sum),
+            (
+                Verdict::Pass,
+                "all nodes 20%, 1.4GiB before and 300MiB then".into()
+            )
+        );
         assert_eq!(of(19, Of::Leader).0, Verdict::Fail);
         // cp-2's database was only measured during the step
         let max = Some(Limit::Times(Percent(1)));
-        let db_size = Some(Amount { equals: None, min: None, max, ratio_to: Some(RatioTo::Before), over: Over::Step, of: Of::Each });
-        let db_size = Amounts { db_size, ..Amounts::default() };
-        assert_eq!(verdict(db_size), (Verdict::Inconclusive, "nothing was measured before the step".into()));
+        let db_size = Some(Amount {
+            equals: None,
+            min: None,
+            max,
+            ratio_to: Some(RatioTo::Before),
+            over: Over::Step,
+            of: Of::Each,
+        });
+        let db_size = Amounts {
+            db_size,
+            ..Amounts::default()
+        };
+        assert_eq!(
+            verdict(db_size),
+            (
+                Verdict::Inconclusive,
+                "nothing was measured before the step".into()
+            )
+        );
     }
 
     #[test]
     fn what_nobody_measured_is_inconclusive() {
-        let peak = Amounts { peak: rss(1, Over::Step, Of::Each).rss, ..Amounts::default() };
-        assert_eq!(verdict(peak), (Verdict::Inconclusive, "cp-1 was not measured".into()));
-        assert_eq!(verdict(Amounts { peak: rss(1, Over::Step, Of::Sum).rss, ..Amounts::default() }).0, Verdict::Inconclusive);
+        let peak = Amounts {
+            peak: rss(1, Over::Step, Of::Each).rss,
+            ..Amounts::default()
+        };
+        assert_eq!(
+            verdict(peak),
+            (Verdict::Inconclusive, "cp-1 was not measured".into())
+        );
+        assert_eq!(
+            verdict(Amounts {
+                peak: rss(1, Over::Step, Of::Sum).rss,
+                ..Amounts::default()
+            })
+            .0,
+            Verdict::Inconclusive
+        );
     }
 }

@@ -45,7 +45,13 @@ impl Window {
     pub(super) fn over(self, over: Over) -> (Stamp, Stamp) {
         match over {
             Over::Step => (self.from, self.to),
-            Over::Run => (Stamp { mono: 0, ..self.from }, self.to),
+            Over::Run => (
+                Stamp {
+                    mono: 0,
+                    ..self.from
+                },
+                self.to,
+            ),
         }
     }
 
@@ -81,16 +87,26 @@ impl<'a> Seen<'a> {
     /// The same for one expectation: older versions of joinder recorded a separate end of the window for some of them.
     pub(super) fn by(self, key: &str) -> Self {
         let end = |evidence: &'a Evidence| match evidence {
-            Evidence::Window { only: Some(only), to } if only == key => Some(*to),
+            Evidence::Window {
+                only: Some(only),
+                to,
+            } if only == key => Some(*to),
             _ => None,
         };
         let to = self.last(end).unwrap_or(self.window.to);
-        Self { window: Window { to, ..self.window }, ..self }
+        Self {
+            window: Window { to, ..self.window },
+            ..self
+        }
     }
 
     /// The nodes on which joinder has started kubeadm during the task.
     pub(super) fn kubeadm_nodes(&self) -> BTreeSet<String> {
-        let nodes = self.state.nodes.iter().filter(|(_, node)| node.kubeadm.iter().any(|run| self.window.holds(run.began)));
+        let nodes = self
+            .state
+            .nodes
+            .iter()
+            .filter(|(_, node)| node.kubeadm.iter().any(|run| self.window.holds(run.began)));
         nodes.map(|(name, _)| name.clone()).collect()
     }
 
@@ -106,7 +122,12 @@ impl<'a> Seen<'a> {
             Pick::ControlPlane(n) => format!("{cluster}-control-plane-{n}"),
             Pick::Worker(n) => format!("{cluster}-worker-{n}"),
             Pick::Etcd(n) => format!("{cluster}-etcd-{n}"),
-            Pick::First => self.topology.nodes.first().map(|node| node.name.clone()).unwrap_or_default(),
+            Pick::First => self
+                .topology
+                .nodes
+                .first()
+                .map(|node| node.name.clone())
+                .unwrap_or_default(),
             // a plan only accepts these and names here
             _ => pick.to_string(),
         }

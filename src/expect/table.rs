@@ -101,7 +101,11 @@ pub(super) mod test {
     use crate::workflow::ClusterSpec;
 
     /// The verdicts for a cluster named `joinder` over this time.
-    pub(in crate::expect) fn judge(wanted: &dyn Expectation, state: &ClusterState, time: (Stamp, Stamp)) -> Vec<Judgement> {
+    pub(in crate::expect) fn judge(
+        wanted: &dyn Expectation,
+        state: &ClusterState,
+        time: (Stamp, Stamp),
+    ) -> Vec<Judgement> {
         judge_with(wanted, state, time, &[])
     }
 
@@ -114,7 +118,14 @@ pub(super) mod test {
     ) -> Vec<Judgement> {
         let topology = Topology::of(&ClusterSpec::default(), None).expect("a cluster");
         let window = Window { from, to };
-        let seen = Seen { state, topology: &topology, versions: (None, None), window, ended: to, evidence };
+        let seen = Seen {
+            state,
+            topology: &topology,
+            versions: (None, None),
+            window,
+            ended: to,
+            evidence,
+        };
         wanted.judge(&seen)
     }
 }

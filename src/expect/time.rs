@@ -71,8 +71,14 @@ impl Expectation for Time {
             at.key("step").wrong("a task without a step takes no time");
         }
         // a group may contain tasks that join nodes
-        let joins = matches!(at.step, StepKind::Join(_) | StepKind::Scale | StepKind::Group);
-        for (key, there) in [("node", self.node.is_some()), ("span", !self.span.is_empty())] {
+        let joins = matches!(
+            at.step,
+            StepKind::Join(_) | StepKind::Scale | StepKind::Group
+        );
+        for (key, there) in [
+            ("node", self.node.is_some()),
+            ("span", !self.span.is_empty()),
+        ] {
             if there && !joins {
                 at.key(key).wrong_with(
                     format!("`{key}` needs nodes that join, but this task joins none"),
@@ -88,15 +94,26 @@ impl Expectation for Time {
     }
 
     fn describe(&self) -> String {
-        let part = |name: &str, bounds: Option<Compare<Span>>| bounds.map(|bounds| format!("{name} {bounds}"));
-        let spans = self.span.iter().map(|(kind, bounds)| format!("{} {bounds}", kind.as_str()));
-        [part("step", self.step), part("node", self.node)].into_iter().flatten().chain(spans).collect::<Vec<_>>().join(", ")
+        let part = |name: &str, bounds: Option<Compare<Span>>| {
+            bounds.map(|bounds| format!("{name} {bounds}"))
+        };
+        let spans = self
+            .span
+            .iter()
+            .map(|(kind, bounds)| format!("{} {bounds}", kind.as_str()));
+        [part("step", self.step), part("node", self.node)]
+            .into_iter()
+            .flatten()
+            .chain(spans)
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 
     async fn gather(&self, ask: &Ask<'_>) {
         // the parts of a join are known once the Node object is Ready
         if self.node.is_some() || !self.span.is_empty() {
-            ask.until_seen(READY, |seen| explained(seen.state, seen.window)).await;
+            ask.until_seen(READY, |seen| explained(seen.state, seen.window))
+                .await;
         }
     }
 
@@ -109,7 +126,8 @@ impl Expectation for Time {
             let mut evidence = Vec::new();
             let mut times = Vec::new();
             for (node, runs) in &joined {
-                let missing = find_missing_line(record, node, runs).filter(|_| kind != SpanKind::Join);
+                let missing =
+                    find_missing_line(record, node, runs).filter(|_| kind != SpanKind::Join);
                 let time = match (total(record, window, node, kind), missing) {
                     (None, _) => Measured::Unfinished,
                     (Some(_), Some(line)) => Measured::Unreliable(line),
@@ -122,10 +140,18 @@ impl Expectation for Time {
             }
             judgement(record, name, bounds, &times, evidence, noise.as_ref())
         };
-        let took = ("it".to_owned(), Measured::Took(seen.ended.since(window.from)));
-        let step = self.step.map(|bounds| judgement(record, "step", bounds, &[took], Vec::new(), noise.as_ref()));
+        let took = (
+            "it".to_owned(),
+            Measured::Took(seen.ended.since(window.from)),
+        );
+        let step = self
+            .step
+            .map(|bounds| judgement(record, "step", bounds, &[took], Vec::new(), noise.as_ref()));
         let node = self.node.map(|bounds| over("node", SpanKind::Join, bounds));
-        let span = self.span.iter().map(|(kind, bounds)| over(&format!("span {}", kind.as_str()), *kind, *bounds));
+        let span = self
+            .span
+            .iter()
+            .map(|(kind, bounds)| over(&format!("span {}", kind.as_str()), *kind, *bounds));
         step.into_iter().chain(node).chain(span).collect()
     }
 }
@@ -155,9 +181,19 @@ fn judgement(
         Measured::Unfinished => format!("{who} was not observed until its end"),
         Measured::Unreliable(line) => format!("{who}: {line}"),
     });
-    let saw = if seen.is_empty() { "no node joined in this step".to_owned() } else { words.collect::<Vec<_>>().join(", ") };
+    let saw = if seen.is_empty() {
+        "no node joined in this step".to_owned()
+    } else {
+        words.collect::<Vec<_>>().join(", ")
+    };
     let saw = noise::mention(saw, verdict, noise);
-    Judgement { name: format!("time {name}"), verdict, wanted: bounds.to_string(), saw, evidence }
+    Judgement {
+        name: format!("time {name}"),
+        verdict,
+        wanted: bounds.to_string(),
+        saw,
+        evidence,
+    }
 }
 
 #[cfg(test)]
@@ -169,26 +205,66 @@ mod tests {
     use crate::sys::clock::Stamp;
 
     fn at(s: u64) -> Stamp {
-        Stamp { mono: s * 1_000_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: s * 1_000_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     /// A join of 20 s with two preflight checks of 3 s in total; its parts may be incomplete.
     fn record(entry: bool) -> ClusterState {
         let mut record = ClusterState::default();
-        let mut hear = |s, event| record.apply(&Entry { seq: s, at: at(s), event });
-        hear(10, Event::KubeadmStarted { node: "cp-2".into(), argv: ["kubeadm", "join"].map(str::to_owned).into() });
+        let mut hear = |s, event| {
+            record.apply(&Entry {
+                seq: s,
+                at: at(s),
+                event,
+            })
+        };
+        hear(
+            10,
+            Event::KubeadmStarted {
+                node: "cp-2".into(),
+                argv: ["kubeadm", "join"].map(str::to_owned).into(),
+            },
+        );
         for line in [
             "[preflight] Discovering cluster-info",
             "[preflight] Fetching init configuration",
             "[kubelet-start] Starting the kubelet",
             "[kubelet-check] Waiting for a healthy kubelet",
         ] {
-            hear(11, Event::KubeadmLine { node: "cp-2".into(), seen: at(11), line: line.into() });
+            hear(
+                11,
+                Event::KubeadmLine {
+                    node: "cp-2".into(),
+                    seen: at(11),
+                    line: line.into(),
+                },
+            );
         }
-        hear(25, Event::KubeadmFinished { node: "cp-2".into(), code: Some(0), phase: None, error: None, took: Duration::ZERO });
+        hear(
+            25,
+            Event::KubeadmFinished {
+                node: "cp-2".into(),
+                code: Some(0),
+                phase: None,
+                error: None,
+                took: Duration::ZERO,
+            },
+        );
         let mut span = |kind, began, took| {
-            let stretch = Stretch { kind, began: at(began), took: Duration::from_secs(took) };
-            record.nodes.entry("cp-2".into()).or_default().spans.push((stretch, began));
+            let stretch = Stretch {
+                kind,
+                began: at(began),
+                took: Duration::from_secs(took),
+            };
+            record
+                .nodes
+                .entry("cp-2".into())
+                .or_default()
+                .spans
+                .push((stretch, began));
         };
         span(SpanKind::Preflight, 10, 1);
         span(SpanKind::Preflight, 12, 2);
@@ -199,12 +275,19 @@ mod tests {
     }
 
     fn most(s: u64) -> Compare<Span> {
-        Compare { equals: None, min: None, max: Some(Span(Duration::from_secs(s))) }
+        Compare {
+            equals: None,
+            min: None,
+            max: Some(Span(Duration::from_secs(s))),
+        }
     }
 
     fn verdicts(wanted: &Time, record: &ClusterState) -> Vec<(Verdict, String)> {
         let judged = test::judge(wanted, record, (at(5), at(26)));
-        judged.into_iter().map(|judgement| (judgement.verdict, judgement.saw)).collect()
+        judged
+            .into_iter()
+            .map(|judgement| (judgement.verdict, judgement.saw))
+            .collect()
     }
 
     #[test]
@@ -215,33 +298,87 @@ mod tests {
             span: [(SpanKind::Preflight, most(s[2]))].into(),
             when: None,
         };
-        let pass = ["it took 21.0s", "cp-2 took 20.0s", "cp-2 took 3.0s"].map(|saw| (Verdict::Pass, saw.to_owned()));
+        let pass = ["it took 21.0s", "cp-2 took 20.0s", "cp-2 took 3.0s"]
+            .map(|saw| (Verdict::Pass, saw.to_owned()));
         assert_eq!(verdicts(&wanted([21, 20, 3]), &record(true)), pass);
-        let fails: Vec<Verdict> = verdicts(&wanted([20, 19, 2]), &record(true)).into_iter().map(|(verdict, _)| verdict).collect();
+        let fails: Vec<Verdict> = verdicts(&wanted([20, 19, 2]), &record(true))
+            .into_iter()
+            .map(|(verdict, _)| verdict)
+            .collect();
         assert_eq!(fails, [Verdict::Fail; 3]);
-        let none = Time { span: [(SpanKind::SlotWait, most(1))].into(), ..Time::default() };
-        assert_eq!(verdicts(&none, &record(true)), [(Verdict::Pass, "cp-2 took 0ms".into())], "it never had to wait");
+        let none = Time {
+            span: [(SpanKind::SlotWait, most(1))].into(),
+            ..Time::default()
+        };
+        assert_eq!(
+            verdicts(&none, &record(true)),
+            [(Verdict::Pass, "cp-2 took 0ms".into())],
+            "it never had to wait"
+        );
     }
 
     #[test]
     fn what_was_not_told_to_its_end_is_inconclusive() {
-        let wanted = Time { node: Some(most(20)), ..Time::default() };
-        assert_eq!(verdicts(&wanted, &record(false)), [(Verdict::Inconclusive, "cp-2 was not observed until its end".into())]);
-        assert_eq!(verdicts(&wanted, &ClusterState::default()), [(Verdict::Inconclusive, "no node joined in this step".into())]);
-        let window = Window { from: at(5), to: at(40) };
-        assert_eq!((explained(&record(false), window), explained(&record(true), window)), (false, true));
+        let wanted = Time {
+            node: Some(most(20)),
+            ..Time::default()
+        };
+        assert_eq!(
+            verdicts(&wanted, &record(false)),
+            [(
+                Verdict::Inconclusive,
+                "cp-2 was not observed until its end".into()
+            )]
+        );
+        assert_eq!(
+            verdicts(&wanted, &ClusterState::default()),
+            [(Verdict::Inconclusive, "no node joined in this step".into())]
+        );
+        let window = Window {
+            from: at(5),
+            to: at(40),
+        };
+        assert_eq!(
+            (
+                explained(&record(false), window),
+                explained(&record(true), window)
+            ),
+            (false, true)
+        );
     }
 
     #[test]
     fn on_a_machine_that_is_too_busy_only_what_was_short_is_decided() {
         let mut noisy = record(true);
-        noisy.measures.metrics("cp-1", at(1), &EtcdMetrics { fsync_p99: Some(2.0), ..EtcdMetrics::default() });
-        let judged = |max| verdicts(&Time { node: Some(most(max)), ..Time::default() }, &noisy).remove(0);
+        noisy.measures.metrics(
+            "cp-1",
+            at(1),
+            &EtcdMetrics {
+                fsync_p99: Some(2.0),
+                ..EtcdMetrics::default()
+            },
+        );
+        let judged = |max| {
+            verdicts(
+                &Time {
+                    node: Some(most(max)),
+                    ..Time::default()
+                },
+                &noisy,
+            )
+            .remove(0)
+        };
         let (verdict, saw) = judged(1);
         assert_eq!(verdict, Verdict::Inconclusive);
-        assert!(saw.contains("cp-2 took 20.0s; but the disk was slow"), "{saw}");
+        assert!(
+            saw.contains("cp-2 took 20.0s; but the disk was slow"),
+            "{saw}"
+        );
         let (verdict, saw) = judged(60);
         assert_eq!(verdict, Verdict::Pass);
-        assert!(saw.contains("cp-2 took 20.0s; the verdict holds although the disk was slow"), "{saw}");
+        assert!(
+            saw.contains("cp-2 took 20.0s; the verdict holds although the disk was slow"),
+            "{saw}"
+        );
     }
 }

@@ -28,7 +28,10 @@ impl fmt::Display for Unmeasured {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Lost(why) => write!(f, "was not measured until the end: {why}"),
-            Self::NoMetric(name) => write!(f, "was not measured: its etcd does not report the metric {name}"),
+            Self::NoMetric(name) => write!(
+                f,
+                "was not measured: its etcd does not report the metric {name}"
+            ),
             Self::NoValue => f.write_str("was not measured"),
             Self::NoEarlierValue => f.write_str("was not measured before the step"),
         }
@@ -49,10 +52,21 @@ pub(super) struct Coverage<'a> {
 impl Coverage<'_> {
     /// The nodes whose amounts are unknown. Nodes that the workflow has removed or keeps down are not among them.
     pub(super) fn unmeasured_nodes(&self) -> BTreeMap<String, Unmeasured> {
-        let is_kept_down = |name: &str| self.state.downs.iter().any(|down| down.node == name && down.told_back.is_none());
-        let nodes = self.state.nodes.iter().filter(|(name, node)| !node.gone && !is_kept_down(name));
+        let is_kept_down = |name: &str| {
+            self.state
+                .downs
+                .iter()
+                .any(|down| down.node == name && down.told_back.is_none())
+        };
+        let nodes = self
+            .state
+            .nodes
+            .iter()
+            .filter(|(name, node)| !node.gone && !is_kept_down(name));
 
-        nodes.filter_map(|(name, node)| Some((name.clone(), self.check_node(name, node)?))).collect()
+        nodes
+            .filter_map(|(name, node)| Some((name.clone(), self.check_node(name, node)?)))
+            .collect()
     }
 
     fn check_node(&self, name: &str, node: &NodeState) -> Option<Unmeasured> {
@@ -69,35 +83,56 @@ impl Coverage<'_> {
             return Some(Unmeasured::NoValue);
         }
 
-        let earlier = self.state.measures.before(self.component, self.measure, self.from);
-        let lacks_earlier = self.needs_earlier && !earlier.contains_key(name) && self.ran_before(name, node);
+        let earlier = self
+            .state
+            .measures
+            .before(self.component, self.measure, self.from);
+        let lacks_earlier =
+            self.needs_earlier && !earlier.contains_key(name) && self.ran_before(name, node);
         lacks_earlier.then_some(Unmeasured::NoEarlierValue)
     }
 
     /// Whether the component runs on the node, as far as that is known.
     fn should_run(&self, name: &str, node: &NodeState) -> bool {
-        let was_ever_measured = |component| self.state.measures.latest(name).any(|(other, _)| other == component);
-        let is_observed = node.has_member || self.state.lost(name).is_some() || was_ever_measured("node");
+        let was_ever_measured = |component| {
+            self.state
+                .measures
+                .latest(name)
+                .any(|(other, _)| other == component)
+        };
+        let is_observed =
+            node.has_member || self.state.lost(name).is_some() || was_ever_measured("node");
 
         match self.component {
             "node" => is_observed,
-            "etcd" => self.state.last(name).is_some_and(|sample| sample.status.is_some()),
+            "etcd" => self
+                .state
+                .last(name)
+                .is_some_and(|sample| sample.status.is_some()),
             "kube-apiserver" if !node.has_member => false,
             component if self.has_value(name, component, Measure::Cpu) => true,
             component => {
                 // if the node is measured, and the component only was, then its process has ended
-                let has_ended = was_ever_measured(component) && self.has_value(name, "node", Measure::Cpu);
+                let has_ended =
+                    was_ever_measured(component) && self.has_value(name, "node", Measure::Cpu);
                 is_observed && joined_at(node).is_some() && !has_ended
             }
         }
     }
 
     fn has_value(&self, name: &str, component: &str, measure: Measure) -> bool {
-        self.state.measures.of(component, measure, self.from, self.to).contains_key(name)
+        self.state
+            .measures
+            .of(component, measure, self.from, self.to)
+            .contains_key(name)
     }
 
     fn ran_before(&self, name: &str, node: &NodeState) -> bool {
-        let member_started = self.state.moments(name).and_then(|moments| moments.get(&Moment::Started)).map(|sight| sight.at);
+        let member_started = self
+            .state
+            .moments(name)
+            .and_then(|moments| moments.get(&Moment::Started))
+            .map(|sight| sight.at);
         let since = match self.component {
             "etcd" => member_started,
             _ => joined_at(node).or(member_started),
@@ -115,17 +150,26 @@ impl Coverage<'_> {
         match self.measure {
             Measure::DbSize if metrics.db_size == 0 => Some(metric::DB_SIZE),
             Measure::FsyncP99 if metrics.fsync_p99.is_none() => Some(metric::FSYNC),
-            Measure::PeerBytes if metrics.peer_sent == 0 && self.has_peer(name, metrics) => Some(metric::PEER_SENT),
-            Measure::PeerBytes if metrics.peer_received == 0 && self.has_peer(name, metrics) => Some(metric::PEER_RECEIVED),
+            Measure::PeerBytes if metrics.peer_sent == 0 && self.has_peer(name, metrics) => {
+                Some(metric::PEER_SENT)
+            }
+            Measure::PeerBytes if metrics.peer_received == 0 && self.has_peer(name, metrics) => {
+                Some(metric::PEER_RECEIVED)
+            }
             _ => None,
         }
     }
 
     /// Whether the node's member talks to another one. etcd only creates the counters of peers then.
     fn has_peer(&self, name: &str, metrics: &EtcdMetrics) -> bool {
-        let is_running = |life: &&Life| life.sight(Moment::Started).is_some() && life.sight(Moment::Removed).is_none();
+        let is_running = |life: &&Life| {
+            life.sight(Moment::Started).is_some() && life.sight(Moment::Removed).is_none()
+        };
         let running = self.state.lives.values().filter(is_running).count();
-        let knows_leader = self.state.last_status(name).is_some_and(|status| status.leader != MemberId(0));
+        let knows_leader = self
+            .state
+            .last_status(name)
+            .is_some_and(|status| status.leader != MemberId(0));
 
         !metrics.active_peers.is_empty() || running > 1 && knows_leader
     }
@@ -133,6 +177,9 @@ impl Coverage<'_> {
 
 /// When kubeadm made the node a part of the cluster, unless it was reset since.
 fn joined_at(node: &NodeState) -> Option<Stamp> {
-    let run = node.kubeadm.iter().rfind(|run| matches!(run.command.as_str(), "init" | "join" | "reset"))?;
+    let run = node
+        .kubeadm
+        .iter()
+        .rfind(|run| matches!(run.command.as_str(), "init" | "join" | "reset"))?;
     run.ended.filter(|_| run.passed() && run.command != "reset")
 }

@@ -103,13 +103,18 @@ impl Faults {
 
     /// Keeps a fault that lasts until it is healed, with its ID and its task's name.
     pub async fn keep(&self, armed: Armed, id: &str, task: &str) {
-        self.kept.lock().await.push(Kept { armed, standing: Some((id.to_owned(), task.to_owned())) });
+        self.kept.lock().await.push(Kept {
+            armed,
+            standing: Some((id.to_owned(), task.to_owned())),
+        });
     }
 
     /// Ends the kept fault with this ID, and returns its verdict; `None` if it does not exist.
     pub async fn heal(&self, id: &str) -> Option<Vec<Judgement>> {
         let mut kept = self.kept.lock().await;
-        let at = kept.iter().position(|kept| kept.standing.as_ref().is_some_and(|(other, _)| other == id));
+        let at = kept
+            .iter()
+            .position(|kept| kept.standing.as_ref().is_some_and(|(other, _)| other == id));
         let Kept { armed, .. } = kept.remove(at?);
         drop(kept);
         Some(armed.heal(self).await)
@@ -120,10 +125,20 @@ impl Faults {
     pub async fn end(&self) -> (Vec<String>, Vec<(usize, String, Judgement)>) {
         let (mut left, mut judged) = (Vec::new(), Vec::new());
         let all = std::mem::take(&mut *self.kept.lock().await);
-        for Kept { mut armed, standing } in all {
+        for Kept {
+            mut armed,
+            standing,
+        } in all
+        {
             if let Some((_, task)) = standing {
                 let index = armed.context.index;
-                judged.extend(armed.heal(self).await.into_iter().map(|judgement| (index, task.clone(), judgement)));
+                judged.extend(
+                    armed
+                        .heal(self)
+                        .await
+                        .into_iter()
+                        .map(|judgement| (index, task.clone(), judgement)),
+                );
             } else {
                 armed.run_end.cancel();
                 left.extend(armed.finish().await);
@@ -134,18 +149,33 @@ impl Faults {
 }
 
 impl Armed {
-    async fn prepare(&mut self, faults: &[Fault], watch: bool, verdict: &mpsc::UnboundedSender<Judgement>) -> Result<Vec<Live>, ArmError> {
+    async fn prepare(
+        &mut self,
+        faults: &[Fault],
+        watch: bool,
+        verdict: &mpsc::UnboundedSender<Judgement>,
+    ) -> Result<Vec<Live>, ArmError> {
         let mut lives = Vec::new();
         for fault in faults {
             let context = self.context.of(&fault.id);
             let select = async |selector: Option<&Selector>| match selector {
                 Some(selector) => {
-                    context.nodes(selector).await.map(Some).map_err(|source| ArmError::Select { id: fault.id.clone(), source })
+                    context
+                        .nodes(selector)
+                        .await
+                        .map(Some)
+                        .map_err(|source| ArmError::Select {
+                            id: fault.id.clone(),
+                            source,
+                        })
                 }
                 None => Ok(None),
             };
             let on = &fault.on;
-            let (nodes, endpoints) = (select(on.node.as_ref()).await?, select(on.endpoint.as_ref()).await?);
+            let (nodes, endpoints) = (
+                select(on.node.as_ref()).await?,
+                select(on.endpoint.as_ref()).await?,
+            );
             let nth = on.nth.map_or(1, NonZeroU32::get);
             let (call, calls) = mpsc::unbounded_channel();
             let mut proxies = Vec::new();
@@ -153,25 +183,43 @@ impl Armed {
                 None => Waiting::After(Duration::ZERO),
                 Some(Cause::After(time)) => Waiting::After(time.0),
                 Some(Cause::Call(method)) => {
-                    let hold = (Act::Hold { at: on.at.unwrap_or(Side::Request) }, 1);
+                    let hold = (
+                        Act::Hold {
+                            at: on.at.unwrap_or(Side::Request),
+                        },
+                        1,
+                    );
                     let (act, times) = fault.action.kind().1.on_calls().unwrap_or(hold);
                     let disturb = Disturb {
                         key: context.key(),
                         id: fault.id.clone(),
                         method: format!("{method:?}"),
-                        endpoints: endpoints.iter().flatten().map(|node| format!("{}:2379", node.address)).collect(),
+                        endpoints: endpoints
+                            .iter()
+                            .flatten()
+                            .map(|node| format!("{}:2379", node.address))
+                            .collect(),
                         nth,
                         times,
                         act,
                     };
                     proxies = self.start_proxies(nodes.as_deref()).await?;
-                    let disturbed = join_all(proxies.iter().map(|proxy| proxy.disturb(disturb.clone(), call.clone()))).await;
+                    let disturbed = join_all(
+                        proxies
+                            .iter()
+                            .map(|proxy| proxy.disturb(disturb.clone(), call.clone())),
+                    )
+                    .await;
                     disturbed.into_iter().collect::<Result<(), AgentError>>()?;
                     Waiting::Call
                 }
                 Some(cause) => {
-                    let names = nodes.map(|nodes| nodes.iter().map(|node| node.name.clone()).collect());
-                    Waiting::Event(context.events.subscribe(), Watch::new(cause.clone(), names, nth))
+                    let names =
+                        nodes.map(|nodes| nodes.iter().map(|node| node.name.clone()).collect());
+                    Waiting::Event(
+                        context.events.subscribe(),
+                        Watch::new(cause.clone(), names, nth),
+                    )
                 }
             };
             lives.push(Live {
@@ -192,11 +240,19 @@ impl Armed {
     }
 
     /// The proxies of the control planes among these nodes; `None` means all nodes.
-    async fn start_proxies(&mut self, nodes: Option<&[Arc<Node>]>) -> Result<Vec<Arc<Proxy>>, ArmError> {
+    async fn start_proxies(
+        &mut self,
+        nodes: Option<&[Arc<Node>]>,
+    ) -> Result<Vec<Arc<Proxy>>, ArmError> {
         let mut wanted = self.control_planes();
-        wanted.retain(|node| nodes.is_none_or(|nodes| nodes.iter().any(|other| other.name == node.name)));
-        let missing = wanted.iter().filter(|node| !self.proxies.contains_key(&node.name));
-        let started = join_all(missing.map(|node| self.all_proxies.start(node, &self.context.events))).await;
+        wanted.retain(|node| {
+            nodes.is_none_or(|nodes| nodes.iter().any(|other| other.name == node.name))
+        });
+        let missing = wanted
+            .iter()
+            .filter(|node| !self.proxies.contains_key(&node.name));
+        let started =
+            join_all(missing.map(|node| self.all_proxies.start(node, &self.context.events))).await;
         let mut failed = None;
         for proxy in started {
             match proxy {
@@ -206,7 +262,10 @@ impl Armed {
         }
         match failed {
             Some(e) => Err(e.into()),
-            None => Ok(wanted.iter().filter_map(|node| self.proxies.get(&node.name).cloned()).collect()),
+            None => Ok(wanted
+                .iter()
+                .filter_map(|node| self.proxies.get(&node.name).cloned())
+                .collect()),
         }
     }
 
@@ -236,7 +295,9 @@ impl Armed {
         let mut judgements = Vec::new();
         let all = async {
             while judgements.len() < self.count {
-                let Some(judgement) = self.verdicts.recv().await else { break };
+                let Some(judgement) = self.verdicts.recv().await else {
+                    break;
+                };
                 judgements.push(judgement);
             }
         };
@@ -247,15 +308,30 @@ impl Armed {
         }
         if judgements.len() < self.count {
             let wanted = format!("{} faults end", self.count);
-            let saw = format!("{} ended in time on {}", judgements.len(), names(&self.context.cluster.nodes));
-            judgements.push(Judgement { name: "faults".into(), verdict: Verdict::Inconclusive, wanted, saw, evidence: Vec::new() });
+            let saw = format!(
+                "{} ended in time on {}",
+                judgements.len(),
+                names(&self.context.cluster.nodes)
+            );
+            judgements.push(Judgement {
+                name: "faults".into(),
+                verdict: Verdict::Inconclusive,
+                wanted,
+                saw,
+                evidence: Vec::new(),
+            });
         }
         if self.outlives {
-            faults.kept.lock().await.push(Kept { armed: self, standing: None });
+            faults.kept.lock().await.push(Kept {
+                armed: self,
+                standing: None,
+            });
             return judgements;
         }
         for why in self.finish().await {
-            self.context.events.warn(format!("the rule of a proxy for calls to etcd may still be there: {why}"));
+            self.context.events.warn(format!(
+                "the rule of a proxy for calls to etcd may still be there: {why}"
+            ));
         }
         if self.count > 0 {
             self.report_health("after").await;
@@ -266,7 +342,9 @@ impl Armed {
 
     /// Waits until all faults are healed, and stops proxies that are no longer needed. Returns what could not be stopped.
     async fn finish(&mut self) -> Vec<String> {
-        let all = timeout(HEAL, async { while self.lives.join_next().await.is_some() {} });
+        let all = timeout(HEAL, async {
+            while self.lives.join_next().await.is_some() {}
+        });
         let hard = self.context.hard.clone();
         tokio::select! {
             _ = all => {}
@@ -277,17 +355,35 @@ impl Armed {
 
     async fn release(&mut self) -> Vec<String> {
         let proxies = std::mem::take(&mut self.proxies);
-        let released = join_all(proxies.iter().map(async |(node, proxy)| (node, self.all_proxies.release(proxy).await))).await;
-        let failed = released.into_iter().filter(|(node, _)| !self.context.is_down(node));
-        failed.filter_map(|(node, released)| Some(format!("{node}: {}", released.err()?))).collect()
+        let released = join_all(
+            proxies
+                .iter()
+                .map(async |(node, proxy)| (node, self.all_proxies.release(proxy).await)),
+        )
+        .await;
+        let failed = released
+            .into_iter()
+            .filter(|(node, _)| !self.context.is_down(node));
+        failed
+            .filter_map(|(node, released)| Some(format!("{node}: {}", released.err()?)))
+            .collect()
     }
 
     /// Reports how many members answer, so that earlier problems are not blamed on the faults.
     async fn report_health(&self, when: &str) {
         let nodes = self.control_planes();
-        let asked = join_all(nodes.iter().map(async |node| member_list(node, ASK).await.is_ok().then(|| node.name.clone())));
+        let asked = join_all(nodes.iter().map(async |node| {
+            member_list(node, ASK)
+                .await
+                .is_ok()
+                .then(|| node.name.clone())
+        }));
         let healthy: Vec<String> = asked.await.into_iter().flatten().collect();
-        let which = if healthy.is_empty() { String::new() } else { format!(": {}", healthy.join(", ")) };
+        let which = if healthy.is_empty() {
+            String::new()
+        } else {
+            format!(": {}", healthy.join(", "))
+        };
         self.context.events.note(format!(
             "{when} the faults: {} of {} control planes have a member that answers with quorum{which}",
             healthy.len(),

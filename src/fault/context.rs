@@ -47,13 +47,28 @@ pub(super) struct FaultContext {
 
 impl FaultContext {
     /// For the faults of one task.
-    pub(super) fn new(index: usize, cluster: Arc<Cluster>, events: Bus, hard: CancellationToken) -> Self {
-        Self { index, id: String::new(), cluster, events, hard, down: Arc::default() }
+    pub(super) fn new(
+        index: usize,
+        cluster: Arc<Cluster>,
+        events: Bus,
+        hard: CancellationToken,
+    ) -> Self {
+        Self {
+            index,
+            id: String::new(),
+            cluster,
+            events,
+            hard,
+            down: Arc::default(),
+        }
     }
 
     /// For one of the task's faults.
     pub(super) fn of(&self, id: &str) -> Self {
-        Self { id: id.to_owned(), ..self.clone() }
+        Self {
+            id: id.to_owned(),
+            ..self.clone()
+        }
     }
 
     /// Its name in proxies, unique in the run.
@@ -84,12 +99,20 @@ impl FaultContext {
 
 /// The nodes' names, joined.
 pub(super) fn names(nodes: &[Arc<Node>]) -> String {
-    nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(", ")
+    nodes
+        .iter()
+        .map(|node| node.name.as_str())
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// Letters, digits and `_`, unique for each key.
 fn name_in_nodes(key: &str) -> String {
-    let safe: String = key.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '_' }).take(40).collect();
+    let safe: String = key
+        .chars()
+        .map(|c| if c.is_ascii_alphanumeric() { c } else { '_' })
+        .take(40)
+        .collect();
     format!("joinder_{safe}_{:.8x}", Sha256::digest(key))
 }
 
@@ -101,9 +124,19 @@ mod tests {
     fn a_name_in_nodes_is_valid_for_nft_and_unique_for_each_fault() {
         let name = name_in_nodes("3/split-brain");
         assert!(name.starts_with("joinder_3_split_brain_"), "{name}");
-        let keys = ["3/split_brain", "3/ü", "3/ä", &format!("3/{}", "x".repeat(60)), &format!("3/{}y", "x".repeat(60))];
+        let keys = [
+            "3/split_brain",
+            "3/ü",
+            "3/ä",
+            &format!("3/{}", "x".repeat(60)),
+            &format!("3/{}y", "x".repeat(60)),
+        ];
         let names: BTreeSet<String> = keys.into_iter().map(name_in_nodes).chain([name]).collect();
         assert_eq!(names.len(), 6, "{names:?}");
-        assert!(names.iter().all(|name| name.len() < 60 && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')), "{names:?}");
+        assert!(
+            names.iter().all(|name| name.len() < 60
+                && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')),
+            "{names:?}"
+        );
     }
 }

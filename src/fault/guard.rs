@@ -42,7 +42,9 @@ pub(super) trait Guard: Send + Sync {
 ///
 /// # Errors
 /// All errors, joined.
-pub(super) async fn all<T, E: Display>(work: impl IntoIterator<Item = impl Future<Output = Result<T, E>>>) -> Result<Vec<T>, String> {
+pub(super) async fn all<T, E: Display>(
+    work: impl IntoIterator<Item = impl Future<Output = Result<T, E>>>,
+) -> Result<Vec<T>, String> {
     let (mut done, mut failed) = (Vec::new(), Vec::new());
     for one in join_all(work).await {
         match one {
@@ -50,11 +52,17 @@ pub(super) async fn all<T, E: Display>(work: impl IntoIterator<Item = impl Futur
             Err(e) => failed.push(e.to_string()),
         }
     }
-    if failed.is_empty() { Ok(done) } else { Err(failed.join("; ")) }
+    if failed.is_empty() {
+        Ok(done)
+    } else {
+        Err(failed.join("; "))
+    }
 }
 
 /// Joins the evidence from several nodes, and skips nodes without any.
-pub(super) async fn any_proof(shown: impl IntoIterator<Item = impl Future<Output = Option<String>>>) -> Option<String> {
+pub(super) async fn any_proof(
+    shown: impl IntoIterator<Item = impl Future<Output = Option<String>>>,
+) -> Option<String> {
     let shown: Vec<String> = join_all(shown).await.into_iter().flatten().collect();
     (!shown.is_empty()).then(|| shown.join("; "))
 }
@@ -95,8 +103,23 @@ mod tests {
     #[tokio::test]
     async fn proofs_and_errors_of_several_nodes_are_joined() {
         assert_eq!(any_proof([ready(None)]).await, None);
-        assert_eq!(any_proof([ready(Some("a".to_owned())), ready(None), ready(Some("b".to_owned()))]).await.as_deref(), Some("a; b"));
-        assert_eq!(all([ready(Ok(1)), ready(Err("a")), ready(Err("b"))]).await, Err("a; b".to_owned()));
-        assert_eq!(all([ready(Ok::<_, &str>(1)), ready(Ok(2))]).await, Ok(vec![1, 2]));
+        assert_eq!(
+            any_proof([
+                ready(Some("a".to_owned())),
+                ready(None),
+                ready(Some("b".to_owned()))
+            ])
+            .await
+            .as_deref(),
+            Some("a; b")
+        );
+        assert_eq!(
+            all([ready(Ok(1)), ready(Err("a")), ready(Err("b"))]).await,
+            Err("a; b".to_owned())
+        );
+        assert_eq!(
+            all([ready(Ok::<_, &str>(1)), ready(Ok(2))]).await,
+            Ok(vec![1, 2])
+        );
     }
 }

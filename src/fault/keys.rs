@@ -77,7 +77,12 @@ pub enum Cause {
 impl fmt::Display for Trigger {
     /// With a blank before it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes = |word: &str, nodes: &Option<Selector>| nodes.as_ref().map(|nodes| format!(" {word} {nodes}")).unwrap_or_default();
+        let nodes = |word: &str, nodes: &Option<Selector>| {
+            nodes
+                .as_ref()
+                .map(|nodes| format!(" {word} {nodes}"))
+                .unwrap_or_default()
+        };
         let (on, to) = (nodes("on", &self.node), nodes("to", &self.endpoint));
         match &self.cause {
             None => Ok(()),
@@ -116,8 +121,14 @@ pub enum EtcdCall {
 
 impl EtcdCall {
     /// All of them.
-    pub(crate) const ALL: &[Self] =
-        &[Self::MemberAdd, Self::MemberList, Self::MemberPromote, Self::MemberRemove, Self::MemberUpdate, Self::Status];
+    pub(crate) const ALL: &[Self] = &[
+        Self::MemberAdd,
+        Self::MemberList,
+        Self::MemberPromote,
+        Self::MemberRemove,
+        Self::MemberUpdate,
+        Self::Status,
+    ];
 }
 
 /// A moment that is observed.
@@ -176,9 +187,16 @@ impl FromStr for Until {
         match text {
             "step-end" => Ok(Self::StepEnd),
             "run-end" => Ok(Self::RunEnd),
-            other => other.parse().map(Self::After).map_err(|why| format!("expected step-end, run-end or a duration: {why}")),
+            other => other
+                .parse()
+                .map(Self::After)
+                .map_err(|why| format!("expected step-end, run-end or a duration: {why}")),
         }
     }
 }
 
-as_text!(Until, r"^(step-end|run-end|\s*([0-9.]+\s*[a-zµ]+\s*)+)$", "step-end, run-end, or a time after its trigger: 10s");
+as_text!(
+    Until,
+    r"^(step-end|run-end|\s*([0-9.]+\s*[a-zµ]+\s*)+)$",
+    "step-end, run-end, or a time after its trigger: 10s"
+);

@@ -49,8 +49,16 @@ impl Live {
         let Some(first) = first else {
             self.report("", FaultMoment::NeverTriggered);
             let left = self.lift().await;
-            let instead = if let Waiting::Event(_, watch) = &self.waiting { watch.instead() } else { String::new() };
-            self.judge(Verdict::Fail, format!("never triggered{instead}"), left.err());
+            let instead = if let Waiting::Event(_, watch) = &self.waiting {
+                watch.instead()
+            } else {
+                String::new()
+            };
+            self.judge(
+                Verdict::Fail,
+                format!("never triggered{instead}"),
+                left.err(),
+            );
             return;
         };
         if self.fault.action.kind().1.on_calls().is_some() {
@@ -63,11 +71,30 @@ impl Live {
     /// For faults that disturb calls: the proxies do it, and their reports are the proof.
     async fn disturb_calls(&mut self, first: Triggered) {
         let by = format!("a call of kubeadm on {}", first.node);
-        self.report(&first.node, FaultMoment::Done { by, began: Stamp::now(), down: Vec::new(), lasts: false, interrupts: false });
+        self.report(
+            &first.node,
+            FaultMoment::Done {
+                by,
+                began: Stamp::now(),
+                down: Vec::new(),
+                lasts: false,
+                interrupts: false,
+            },
+        );
         self.injected(&first.node, &first.how);
         let mut proofs = vec![first.how];
-        let (until, step_end, run_end) = (self.fault.until, self.step_end.clone(), self.run_end.clone());
-        let end = async { if until == Until::RunEnd { run_end.cancelled().await } else { over(until, &step_end).await } };
+        let (until, step_end, run_end) = (
+            self.fault.until,
+            self.step_end.clone(),
+            self.run_end.clone(),
+        );
+        let end = async {
+            if until == Until::RunEnd {
+                run_end.cancelled().await
+            } else {
+                over(until, &step_end).await
+            }
+        };
         tokio::pin!(end);
         let mut judged = false;
         loop {
@@ -99,16 +126,40 @@ impl Live {
             Ok(guard) => guard,
             Err(Refused::NotApplicable(why)) => {
                 self.report(&first.node, FaultMoment::NotApplicable { why: why.clone() });
-                return self.judge(Verdict::Inconclusive, format!("it does not apply here: {why}"), lifted.err());
+                return self.judge(
+                    Verdict::Inconclusive,
+                    format!("it does not apply here: {why}"),
+                    lifted.err(),
+                );
             }
             Err(Refused::Failed(why)) => {
                 self.report(&first.node, FaultMoment::Failed { why: why.clone() });
-                return self.judge(Verdict::Fail, format!("it could not be injected: {why}"), lifted.err());
+                return self.judge(
+                    Verdict::Fail,
+                    format!("it could not be injected: {why}"),
+                    lifted.err(),
+                );
             }
         };
         let Down { nodes: down, lasts } = guard.down();
-        let interrupts = self.fault.action.kind().1.targets().iter().any(Target::is_process_or_network);
-        self.report(&first.node, FaultMoment::Done { by: first.how.clone(), began, down, lasts, interrupts });
+        let interrupts = self
+            .fault
+            .action
+            .kind()
+            .1
+            .targets()
+            .iter()
+            .any(Target::is_process_or_network);
+        self.report(
+            &first.node,
+            FaultMoment::Done {
+                by: first.how.clone(),
+                began,
+                down,
+                lasts,
+                interrupts,
+            },
+        );
         let mut proof = self.prove(guard.as_ref(), &first.node).await;
         over(self.fault.until, &self.step_end).await;
         if proof.is_none() {
@@ -116,7 +167,10 @@ impl Live {
         }
         let (verdict, saw) = match proof {
             Some(proof) => (Verdict::Pass, proof),
-            None => (Verdict::Inconclusive, "it was injected, but there is no evidence that it took effect".to_owned()),
+            None => (
+                Verdict::Inconclusive,
+                "it was injected, but there is no evidence that it took effect".to_owned(),
+            ),
         };
         let outlives = self.fault.until == Until::RunEnd;
         if outlives {
@@ -138,13 +192,22 @@ impl Live {
     /// Lets held calls continue.
     async fn lift(&self) -> Result<(), String> {
         let key = self.context.key();
-        let lifted = join_all(self.proxies.iter().map(async |proxy| (&proxy.node.name, proxy.lift(&key).await))).await;
+        let lifted = join_all(
+            self.proxies
+                .iter()
+                .map(async |proxy| (&proxy.node.name, proxy.lift(&key).await)),
+        )
+        .await;
         let left: Vec<String> = lifted
             .into_iter()
             .filter(|(node, _)| !self.context.is_down(node))
             .filter_map(|(_, lifted)| Some(lifted.err()?.to_string()))
             .collect();
-        if left.is_empty() { Ok(()) } else { Err(left.join("; ")) }
+        if left.is_empty() {
+            Ok(())
+        } else {
+            Err(left.join("; "))
+        }
     }
 
     /// Reports the end of the fault; returns the error if it could not be healed.
@@ -155,29 +218,58 @@ impl Live {
                 None
             }
             Err(why) => {
-                self.report("", FaultMoment::Failed { why: format!("it could not be healed: {why}") });
+                self.report(
+                    "",
+                    FaultMoment::Failed {
+                        why: format!("it could not be healed: {why}"),
+                    },
+                );
                 Some(why)
             }
         }
     }
 
     fn injected(&self, node: &str, proof: &str) {
-        self.report(node, FaultMoment::Injected { proof: proof.to_owned() });
+        self.report(
+            node,
+            FaultMoment::Injected {
+                proof: proof.to_owned(),
+            },
+        );
     }
 
     pub(super) fn report(&self, node: &str, moment: FaultMoment) {
-        let (index, id, what) = (self.context.index, self.fault.id.clone(), self.fault.describe());
-        self.context.events.publish(Event::Fault { index, id, node: node.to_owned(), what, moment });
+        let (index, id, what) = (
+            self.context.index,
+            self.fault.id.clone(),
+            self.fault.describe(),
+        );
+        self.context.events.publish(Event::Fault {
+            index,
+            id,
+            node: node.to_owned(),
+            what,
+            moment,
+        });
     }
 
     /// Sends the verdict; a fault that could not be healed has failed.
     fn judge(&self, verdict: Verdict, saw: String, left: Option<String>) {
         let (verdict, saw) = match left {
-            Some(left) => (Verdict::Fail, format!("{saw}; it could not be healed: {left}")),
+            Some(left) => (
+                Verdict::Fail,
+                format!("{saw}; it could not be healed: {left}"),
+            ),
             None => (verdict, saw),
         };
         let name = format!("fault {}", self.fault.id);
-        let _ = self.verdict.send(Judgement { name, verdict, wanted: self.fault.describe(), saw, evidence: Vec::new() });
+        let _ = self.verdict.send(Judgement {
+            name,
+            verdict,
+            wanted: self.fault.describe(),
+            saw,
+            evidence: Vec::new(),
+        });
     }
 }
 
@@ -196,7 +288,11 @@ async fn over(until: Until, step_end: &CancellationToken) {
 }
 
 /// Waits for the trigger, and returns what it was; never returns if it can no longer occur.
-async fn triggered(waiting: &mut Waiting, calls: &mut mpsc::UnboundedReceiver<Triggered>, bus: &Bus) -> Triggered {
+async fn triggered(
+    waiting: &mut Waiting,
+    calls: &mut mpsc::UnboundedReceiver<Triggered>,
+    bus: &Bus,
+) -> Triggered {
     match waiting {
         Waiting::Call => match calls.recv().await {
             Some(call) => call,
@@ -204,14 +300,22 @@ async fn triggered(waiting: &mut Waiting, calls: &mut mpsc::UnboundedReceiver<Tr
         },
         Waiting::After(time) => {
             sleep(*time).await;
-            Triggered { node: String::new(), how: format!("{} after the step's start", human(*time)) }
+            Triggered {
+                node: String::new(),
+                how: format!("{} after the step's start", human(*time)),
+            }
         }
         Waiting::Event(events, watch) => loop {
-            let Some(event) = events.recv().await else { std::future::pending().await };
+            let Some(event) = events.recv().await else {
+                std::future::pending().await
+            };
             if let Some(how) = bus.state(|state| watch.apply(&event.event, &state.cluster)) {
                 // a fault may last for hours, and the queue would keep every event until its end
                 events.close();
-                return Triggered { node: String::new(), how };
+                return Triggered {
+                    node: String::new(),
+                    how,
+                };
             }
         },
     }
@@ -225,12 +329,21 @@ mod tests {
     #[tokio::test]
     async fn no_events_are_kept_for_a_fault_that_was_triggered() {
         let events = Bus::new();
-        let mut waiting = Waiting::Event(events.subscribe(), Watch::new(Cause::Phase("etcd".into()), None, 1));
-        let phase = Event::KubeadmPhase { node: "cp-1".into(), seen: Stamp::now(), phase: "etcd".into() };
+        let mut waiting = Waiting::Event(
+            events.subscribe(),
+            Watch::new(Cause::Phase("etcd".into()), None, 1),
+        );
+        let phase = Event::KubeadmPhase {
+            node: "cp-1".into(),
+            seen: Stamp::now(),
+            phase: "etcd".into(),
+        };
         events.publish(phase.clone());
         triggered(&mut waiting, &mut mpsc::unbounded_channel().1, &events).await;
         events.publish(phase);
-        let Waiting::Event(kept, _) = waiting else { unreachable!("it is the same") };
+        let Waiting::Event(kept, _) = waiting else {
+            unreachable!("it is the same")
+        };
         assert!(kept.is_empty(), "{} events", kept.len());
     }
 }

@@ -61,7 +61,11 @@ impl Component {
 
     /// `etcd on cp2`; for a whole node only `cp2`.
     pub(super) fn on(self, nodes: &Selector) -> String {
-        if self == Self::Node { nodes.to_string() } else { format!("{} on {nodes}", self.as_str()) }
+        if self == Self::Node {
+            nodes.to_string()
+        } else {
+            format!("{} on {nodes}", self.as_str())
+        }
     }
 }
 
@@ -89,7 +93,11 @@ pub(super) type Running = BTreeMap<String, String>;
 
 impl Processes {
     /// Sends a signal to the component's process on each node. Waits for a process that is just being restarted; nothing restarts kubeadm.
-    pub(super) async fn signal(component: Component, effect: Effect, nodes: &[Arc<Node>]) -> Result<Self, Refused> {
+    pub(super) async fn signal(
+        component: Component,
+        effect: Effect,
+        nodes: &[Arc<Node>],
+    ) -> Result<Self, Refused> {
         let signal = effect.signal;
         let patience = patience(RESTART);
         let found = wait(component.as_str(), &patience, || async {
@@ -97,17 +105,34 @@ impl Processes {
                 let running = running(node, component, signal).await?;
                 Ok::<_, AgentError>((node.clone(), running.into_keys().collect::<Vec<_>>()))
             }));
-            let found = each.await.map(|each| each.into_iter().filter(|(_, ids)| !ids.is_empty()).collect::<Vec<_>>());
+            let found = each.await.map(|each| {
+                each.into_iter()
+                    .filter(|(_, ids)| !ids.is_empty())
+                    .collect::<Vec<_>>()
+            });
             match found {
-                Ok(found) if found.is_empty() && component != Component::Kubeadm => Attempt::NotYet(String::new()),
+                Ok(found) if found.is_empty() && component != Component::Kubeadm => {
+                    Attempt::NotYet(String::new())
+                }
                 found => Attempt::Done(found),
             }
         });
-        let found = found.await.unwrap_or(Ok(Vec::new())).map_err(Refused::Failed)?;
+        let found = found
+            .await
+            .unwrap_or(Ok(Vec::new()))
+            .map_err(Refused::Failed)?;
         if found.is_empty() {
-            return Err(Refused::Failed(format!("no {} runs on {}", component.as_str(), names(nodes))));
+            return Err(Refused::Failed(format!(
+                "no {} runs on {}",
+                component.as_str(),
+                names(nodes)
+            )));
         }
-        Ok(Self { component, effect, nodes: found })
+        Ok(Self {
+            component,
+            effect,
+            nodes: found,
+        })
     }
 
     /// Waits until the effect is shown on each node.
@@ -117,7 +142,11 @@ impl Processes {
         let waited = wait(name, &patience, || async {
             let each = join_all(self.nodes.iter().map(async |(node, ids)| {
                 let shown = shown(ids, &running(node, self.component, "").await.ok()?)?;
-                Some(format!("{name} on {} (process {}) {shown}", node.name, ids.join(" and ")))
+                Some(format!(
+                    "{name} on {} (process {}) {shown}",
+                    node.name,
+                    ids.join(" and ")
+                ))
             }));
             match each.await.into_iter().collect::<Option<Vec<_>>>() {
                 Some(each) => Attempt::Done(each.join("; ")),
@@ -128,16 +157,31 @@ impl Processes {
     }
 
     async fn undo(&self) -> Result<(), String> {
-        let Some(signal) = self.effect.undo else { return Ok(()) };
-        all(self.nodes.iter().map(|(node, _)| running(node, self.component, signal))).await.map(drop)
+        let Some(signal) = self.effect.undo else {
+            return Ok(());
+        };
+        all(self
+            .nodes
+            .iter()
+            .map(|(node, _)| running(node, self.component, signal)))
+        .await
+        .map(drop)
     }
 }
 
 #[async_trait]
 impl Guard for Processes {
     fn down(&self) -> Down {
-        let nodes = self.nodes.iter().filter(|_| self.component == Component::Etcd).map(|(node, _)| node.name.clone()).collect();
-        Down { nodes, lasts: self.effect.undo.is_some() }
+        let nodes = self
+            .nodes
+            .iter()
+            .filter(|_| self.component == Component::Etcd)
+            .map(|(node, _)| node.name.clone())
+            .collect();
+        Down {
+            nodes,
+            lasts: self.effect.undo.is_some(),
+        }
     }
 
     async fn proof(&self) -> Option<String> {
@@ -155,13 +199,27 @@ pub(super) fn ended(ids: &[String], running: &Running) -> bool {
 }
 
 fn patience(limit: Duration) -> Patience {
-    Patience { limit, every: EVERY, stop: CancellationToken::new() }
+    Patience {
+        limit,
+        every: EVERY,
+        stop: CancellationToken::new(),
+    }
 }
 
 async fn running(node: &Node, component: Component, signal: &str) -> Result<Running, AgentError> {
     let name = component.as_str();
-    let said = node.script(PROCESSES, &[&name[..name.len().min(NAME_LENGTH)], signal], COMMAND).await?;
-    Ok(said.lines().filter_map(|line| line.split_once(' ')).map(|(id, state)| (id.to_owned(), state.to_owned())).collect())
+    let said = node
+        .script(
+            PROCESSES,
+            &[&name[..name.len().min(NAME_LENGTH)], signal],
+            COMMAND,
+        )
+        .await?;
+    Ok(said
+        .lines()
+        .filter_map(|line| line.split_once(' '))
+        .map(|(id, state)| (id.to_owned(), state.to_owned()))
+        .collect())
 }
 
 #[cfg(test)]
@@ -177,7 +235,10 @@ mod tests {
         std::fs::copy("/bin/sleep", &program).expect("copied");
         let mut child = Command::new(&program).arg("60").spawn().expect("started");
         let run = |signal: &str| {
-            let output = Command::new("sh").args(["-c", PROCESSES, "joinder", "joinder-sleeps-", signal]).output().expect("sh");
+            let output = Command::new("sh")
+                .args(["-c", PROCESSES, "joinder", "joinder-sleeps-", signal])
+                .output()
+                .expect("sh");
             String::from_utf8(output.stdout).expect("UTF-8")
         };
         let id = child.id();

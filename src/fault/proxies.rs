@@ -57,24 +57,50 @@ impl Proxies {
     }
 
     /// Starts the node's proxy, or adds a user to the running one.
-    pub(super) async fn start(&self, node: &Arc<Node>, events: &Bus) -> Result<Arc<Proxy>, AgentError> {
+    pub(super) async fn start(
+        &self,
+        node: &Arc<Node>,
+        events: &Bus,
+    ) -> Result<Arc<Proxy>, AgentError> {
         let slot = self.slot(&node.name);
         let mut slot = slot.lock().await;
-        if let Some(shared) = slot.as_mut().filter(|shared| shared.proxy.ended.borrow().is_none()) {
+        if let Some(shared) = slot
+            .as_mut()
+            .filter(|shared| shared.proxy.ended.borrow().is_none())
+        {
             shared.users += 1;
             return Ok(shared.proxy.clone());
         }
         let mut replies = node.agent().call(Call::Proxy);
-        timeout(LIMIT, replies.next()).await.map_err(|_| AgentError::Late { node: node.name.clone(), limit: LIMIT })??;
+        timeout(LIMIT, replies.next())
+            .await
+            .map_err(|_| AgentError::Late {
+                node: node.name.clone(),
+                limit: LIMIT,
+            })??;
         let (end, ended) = watch::channel(None);
-        let proxy = Arc::new(Proxy { node: node.clone(), stop: CancellationToken::new(), ended, listeners: Listeners::default() });
+        let proxy = Arc::new(Proxy {
+            node: node.clone(),
+            stop: CancellationToken::new(),
+            ended,
+            listeners: Listeners::default(),
+        });
         let mut task = JoinSet::new();
-        let (name, events, stop, listeners) = (node.name.clone(), events.clone(), proxy.stop.clone(), proxy.listeners.clone());
+        let (name, events, stop, listeners) = (
+            node.name.clone(),
+            events.clone(),
+            proxy.stop.clone(),
+            proxy.listeners.clone(),
+        );
         task.spawn(async move {
             let why = follow(replies, &name, &events, &stop, &listeners).await;
             end.send_replace(Some(why));
         });
-        *slot = Some(Shared { users: 1, proxy: proxy.clone(), _task: task });
+        *slot = Some(Shared {
+            users: 1,
+            proxy: proxy.clone(),
+            _task: task,
+        });
         Ok(proxy)
     }
 
@@ -85,7 +111,12 @@ impl Proxies {
     pub(super) async fn release(&self, proxy: &Arc<Proxy>) -> Result<(), String> {
         let slot = self.slot(&proxy.node.name);
         let mut slot = slot.lock().await;
-        let Some(shared) = slot.as_mut().filter(|shared| Arc::ptr_eq(&shared.proxy, proxy)) else { return Ok(()) };
+        let Some(shared) = slot
+            .as_mut()
+            .filter(|shared| Arc::ptr_eq(&shared.proxy, proxy))
+        else {
+            return Ok(());
+        };
         shared.users -= 1;
         if shared.users > 0 {
             return Ok(());
@@ -108,9 +139,17 @@ impl Proxy {
     }
 
     /// Disturbs these calls from now on, and reports each to `listener`.
-    pub(super) async fn disturb(&self, disturb: Disturb, listener: mpsc::UnboundedSender<Triggered>) -> Result<(), AgentError> {
+    pub(super) async fn disturb(
+        &self,
+        disturb: Disturb,
+        listener: mpsc::UnboundedSender<Triggered>,
+    ) -> Result<(), AgentError> {
         lock(&self.listeners).insert(disturb.key.clone(), listener);
-        self.node.agent().ask(Call::Disturb { disturb }, ASK).await.map(drop)
+        self.node
+            .agent()
+            .ask(Call::Disturb { disturb }, ASK)
+            .await
+            .map(drop)
     }
 
     /// Lets held calls continue, and stops disturbing calls.
@@ -119,12 +158,27 @@ impl Proxy {
         if self.ended.borrow().is_some() {
             return Ok(());
         }
-        self.node.agent().ask(Call::Lift { key: key.to_owned() }, ASK).await.map(drop)
+        self.node
+            .agent()
+            .ask(
+                Call::Lift {
+                    key: key.to_owned(),
+                },
+                ASK,
+            )
+            .await
+            .map(drop)
     }
 }
 
 /// Reports what a proxy records, until it ends.
-async fn follow(mut replies: Replies, node: &str, events: &Bus, stop: &CancellationToken, listeners: &Listeners) -> Result<(), String> {
+async fn follow(
+    mut replies: Replies,
+    node: &str,
+    events: &Bus,
+    stop: &CancellationToken,
+    listeners: &Listeners,
+) -> Result<(), String> {
     let mut stopping = false;
     let mut reported = Vec::new();
     loop {
@@ -137,9 +191,15 @@ async fn follow(mut replies: Replies, node: &str, events: &Bus, stop: &Cancellat
             }
         };
         match said {
-            Ok(CallResult::Proxied { call }) => drop(events.publish(Event::Proxied { node: node.to_owned(), call })),
+            Ok(CallResult::Proxied { call }) => drop(events.publish(Event::Proxied {
+                node: node.to_owned(),
+                call,
+            })),
             Ok(CallResult::Disturbed { key, how, .. }) => {
-                let disturbed = Triggered { node: node.to_owned(), how };
+                let disturbed = Triggered {
+                    node: node.to_owned(),
+                    how,
+                };
                 lock(listeners).get(&key).map(|to| to.send(disturbed));
             }
             Ok(CallResult::Unproxied { endpoint, why }) => {
@@ -151,7 +211,9 @@ async fn follow(mut replies: Replies, node: &str, events: &Bus, stop: &Cancellat
                 }
             }
             Ok(CallResult::Done) if stopping => return Ok(()),
-            Ok(CallResult::Done) => return Err("joinder's proxy between kubeadm and etcd has ended".into()),
+            Ok(CallResult::Done) => {
+                return Err("joinder's proxy between kubeadm and etcd has ended".into());
+            }
             Err(AgentError::Refused { why, .. }) => return Err(why),
             Ok(_) => {}
             Err(e) => return Err(e.to_string()),

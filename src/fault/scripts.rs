@@ -37,7 +37,12 @@ impl Scripts {
         args: Vec<String>,
         refused: fn(String) -> Refused,
     ) -> Result<Injected, Refused> {
-        let mut injected = Injected { scripts: self, args, nodes: Vec::new(), down: Down::default() };
+        let mut injected = Injected {
+            scripts: self,
+            args,
+            nodes: Vec::new(),
+            down: Down::default(),
+        };
         for node in nodes {
             injected.nodes.push(node.clone());
             if let Err(e) = injected.run(&node, self.inject).await {
@@ -67,24 +72,41 @@ impl Guard for Injected {
 
     async fn proof(&self) -> Option<String> {
         let args: Vec<&str> = self.args.iter().map(String::as_str).collect();
-        any_proof(self.nodes.iter().map(|node| run_proof(node, self.scripts.prove, &args))).await
+        any_proof(
+            self.nodes
+                .iter()
+                .map(|node| run_proof(node, self.scripts.prove, &args)),
+        )
+        .await
     }
 
     async fn heal(&self) -> Result<(), String> {
-        all(self.nodes.iter().map(|node| self.run(node, self.scripts.heal))).await.map(drop)
+        all(self
+            .nodes
+            .iter()
+            .map(|node| self.run(node, self.scripts.heal)))
+        .await
+        .map(drop)
     }
 }
 
 /// Runs a script that prints a proof. Standard error is no proof: a pipeline succeeds although its first command has failed.
 pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Option<String> {
-    let argv = ["sh", "-c", script, "joinder"].into_iter().chain(args.iter().copied()).map(str::to_owned);
+    let argv = ["sh", "-c", script, "joinder"]
+        .into_iter()
+        .chain(args.iter().copied())
+        .map(str::to_owned);
     let mut process = node.agent().run(argv.collect());
 
     let read_output = async {
         let mut lines = Vec::new();
         loop {
             match process.next().await.ok()? {
-                Output::Line { pipe: Pipe::Out, text, .. } => lines.push(text),
+                Output::Line {
+                    pipe: Pipe::Out,
+                    text,
+                    ..
+                } => lines.push(text),
                 Output::Line { .. } => {}
                 Output::Exited { code, .. } => return (code == Some(0)).then(|| lines.join("\n")),
             }
@@ -99,6 +121,13 @@ pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Optio
 /// Runs a script locally; returns its exit code and output.
 #[cfg(test)]
 pub(super) fn run_here(script: &str, args: &[&str]) -> (Option<i32>, String) {
-    let output = std::process::Command::new("sh").args(["-c", script, "joinder"]).args(args).output().expect("sh");
-    (output.status.code(), String::from_utf8(output.stdout).expect("UTF-8"))
+    let output = std::process::Command::new("sh")
+        .args(["-c", script, "joinder"])
+        .args(args)
+        .output()
+        .expect("sh");
+    (
+        output.status.code(),
+        String::from_utf8(output.stdout).expect("UTF-8"),
+    )
 }

@@ -44,7 +44,11 @@ pub(crate) trait Kind: Send + Sync {
 
 /// The number of calls as text.
 pub(super) fn calls(times: u32) -> String {
-    if times == 1 { "the call".into() } else { format!("{times} calls") }
+    if times == 1 {
+        "the call".into()
+    } else {
+        format!("{times} calls")
+    }
 }
 
 /// Creates [`Action`](super::kind::Action): `KEY: MODULE::TYPE`.

@@ -21,16 +21,34 @@ pub(super) struct Watch {
 impl Watch {
     /// For the `nth` occurrence on one node.
     pub(super) fn new(what: Cause, nodes: Option<Vec<String>>, nth: u32) -> Self {
-        Self { what, nodes, nth, seen: BTreeMap::new(), leader: None, phases: Vec::new() }
+        Self {
+            what,
+            nodes,
+            nth,
+            seen: BTreeMap::new(),
+            leader: None,
+            phases: Vec::new(),
+        }
     }
 
     /// What was seen instead, if the fault was never triggered.
     pub(super) fn instead(&self) -> String {
-        let counts: Vec<String> = self.seen.iter().map(|(node, n)| format!("{n} on {node}")).collect();
+        let counts: Vec<String> = self
+            .seen
+            .iter()
+            .map(|(node, n)| format!("{n} on {node}"))
+            .collect();
         match &self.what {
-            _ if !counts.is_empty() => format!(": it waited for occurrence {}, but there were only {}", self.nth, counts.join(", ")),
+            _ if !counts.is_empty() => format!(
+                ": it waited for occurrence {}, but there were only {}",
+                self.nth,
+                counts.join(", ")
+            ),
             Cause::Phase(_) if self.phases.is_empty() => ": no phase of kubeadm was seen".into(),
-            Cause::Phase(wanted) => format!(": there was no phase {wanted}, but {}", self.phases.join(", ")),
+            Cause::Phase(wanted) => format!(
+                ": there was no phase {wanted}, but {}",
+                self.phases.join(", ")
+            ),
             _ => String::new(),
         }
     }
@@ -43,7 +61,11 @@ impl Watch {
             self.phases.push(phase.clone());
         }
         let (node, words) = self.occurrence(event, cluster)?;
-        if self.nodes.as_ref().is_some_and(|nodes| !nodes.contains(&node)) {
+        if self
+            .nodes
+            .as_ref()
+            .is_some_and(|nodes| !nodes.contains(&node))
+        {
             return None;
         }
         let seen = self.seen.entry(node).or_default();
@@ -53,10 +75,21 @@ impl Watch {
 
     /// The event's node and description, if the fault waits for such an event.
     fn occurrence(&mut self, event: &Event, cluster: &ClusterState) -> Option<(String, String)> {
-        let node_of = |id| cluster.lives.get(id).and_then(|life| life.node.clone()).unwrap_or_default();
+        let node_of = |id| {
+            cluster
+                .lives
+                .get(id)
+                .and_then(|life| life.node.clone())
+                .unwrap_or_default()
+        };
         match (&self.what, event) {
             (Cause::Event(Observed::LeaderChanged), Event::Etcd { .. }) => {
-                let leader = cluster.terms.iter().rev().map(|term| term.leader).find(|leader| *leader != MemberId(0))?;
+                let leader = cluster
+                    .terms
+                    .iter()
+                    .rev()
+                    .map(|term| term.leader)
+                    .find(|leader| *leader != MemberId(0))?;
                 let before = self.leader.replace(leader)?;
                 let node = node_of(&leader);
                 (before != leader).then(|| (node.clone(), format!("{node} leads")))
@@ -89,9 +122,19 @@ mod tests {
     #[test]
     fn occurrences_are_counted_on_each_node() {
         let mut watch = Watch::new(Cause::Phase("etcd".into()), None, 2);
-        let seen = [("cp-1", "etcd"), ("cp-2", "etcd"), ("cp-2", "certs"), ("cp-2", "etcd"), ("cp-2", "etcd")];
+        let seen = [
+            ("cp-1", "etcd"),
+            ("cp-2", "etcd"),
+            ("cp-2", "certs"),
+            ("cp-2", "etcd"),
+            ("cp-2", "etcd"),
+        ];
         let triggered = seen.map(|(node, phase)| {
-            let event = Event::KubeadmPhase { node: node.into(), seen: Stamp::now(), phase: phase.into() };
+            let event = Event::KubeadmPhase {
+                node: node.into(),
+                seen: Stamp::now(),
+                phase: phase.into(),
+            };
             watch.apply(&event, &ClusterState::default()).is_some()
         });
         assert_eq!(triggered, [false, false, false, true, false]);
@@ -99,14 +142,34 @@ mod tests {
 
     #[test]
     fn a_leader_changes_when_another_member_leads_than_before() {
-        let (bus, mut watch) = (Bus::new(), Watch::new(Cause::Event(Observed::LeaderChanged), None, 1));
-        let members = [1, 2].map(|id| Member { id: MemberId(id), name: format!("cp-{id}"), ..Member::default() });
+        let (bus, mut watch) = (
+            Bus::new(),
+            Watch::new(Cause::Event(Observed::LeaderChanged), None, 1),
+        );
+        let members = [1, 2].map(|id| Member {
+            id: MemberId(id),
+            name: format!("cp-{id}"),
+            ..Member::default()
+        });
         let mut hear = |leader, term| {
-            let status = MemberStatus { id: MemberId(1), leader: MemberId(leader), term, ..Default::default() };
+            let status = MemberStatus {
+                id: MemberId(1),
+                leader: MemberId(leader),
+                term,
+                ..Default::default()
+            };
             let (seen, members) = (Stamp::now(), Some(members.to_vec()));
             let event = Event::Etcd {
                 node: "cp-1".into(),
-                sample: EtcdSample { seen, members, status: Some(status), error: None, gap_ms: None, looks: 1, missed: 0 },
+                sample: EtcdSample {
+                    seen,
+                    members,
+                    status: Some(status),
+                    error: None,
+                    gap_ms: None,
+                    looks: 1,
+                    missed: 0,
+                },
             };
             bus.publish(event.clone());
             bus.state(|state| watch.apply(&event, &state.cluster))

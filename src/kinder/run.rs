@@ -37,20 +37,37 @@ pub async fn run_v1(plan: &Plan, events: &Bus, stop: &Stop) -> CaseResult {
     for task in &plan.tasks {
         over.canceled |= stop.soft.is_cancelled();
         let reason = match task.force {
-            true if cleaning.hard.is_cancelled() => Some("skipping because task workflow was canceled by the user twice"),
+            true if cleaning.hard.is_cancelled() => {
+                Some("skipping because task workflow was canceled by the user twice")
+            }
             true => None,
             false => over.reason(),
         };
         if let Some(reason) = reason {
-            publish(task, &Outcome::Skipped { reason: reason.into() }, false, Duration::ZERO, events);
+            publish(
+                task,
+                &Outcome::Skipped {
+                    reason: reason.into(),
+                },
+                false,
+                Duration::ZERO,
+                events,
+            );
             continue;
         }
-        events.publish(Event::TaskStarted { index: task.index, name: task.name.clone() });
+        events.publish(Event::TaskStarted {
+            index: task.index,
+            name: task.name.clone(),
+        });
         let began = Instant::now();
         let own = if task.force { &cleaning } else { stop };
         let outcome = run_one(task, &plan.env, own, events, &mut others).await;
         if !task.force && stop.hard.is_cancelled() {
-            cleaning = Stop { soft: stop.last.child_token(), hard: stop.last.clone(), ..stop.clone() };
+            cleaning = Stop {
+                soft: stop.last.child_token(),
+                hard: stop.last.clone(),
+                ..stop.clone()
+            };
         }
         let counts = counts(&outcome, task.ignore_error);
         publish(task, &outcome, counts, began.elapsed(), events);
@@ -84,10 +101,18 @@ impl Over {
     fn reason(&self) -> Option<&'static str> {
         let reasons = [
             (self.failed, "skipping because a predecessor task failed"),
-            (self.timed_out, "skipping because a predecessor task timed-out"),
-            (self.canceled, "skipping because task workflow was canceled by the user"),
+            (
+                self.timed_out,
+                "skipping because a predecessor task timed-out",
+            ),
+            (
+                self.canceled,
+                "skipping because task workflow was canceled by the user",
+            ),
         ];
-        reasons.into_iter().find_map(|(is, reason)| is.then_some(reason))
+        reasons
+            .into_iter()
+            .find_map(|(is, reason)| is.then_some(reason))
     }
 }
 
@@ -101,12 +126,26 @@ fn counts(outcome: &Outcome, ignore_error: bool) -> bool {
 }
 
 fn publish(task: &Task, outcome: &Outcome, counts: bool, took: Duration, events: &Bus) {
-    events.publish(Event::TaskFinished { index: task.index, name: task.name.clone(), outcome: outcome.clone(), counts, took });
+    events.publish(Event::TaskFinished {
+        index: task.index,
+        name: task.name.clone(),
+        outcome: outcome.clone(),
+        counts,
+        took,
+    });
 }
 
-async fn run_one(task: &Task, env: &[(String, String)], stop: &Stop, events: &Bus, others: &mut JoinSet<()>) -> Outcome {
+async fn run_one(
+    task: &Task,
+    env: &[(String, String)],
+    stop: &Stop,
+    events: &Bus,
+    others: &mut JoinSet<()>,
+) -> Outcome {
     let Step::Cmd(cmd) = &task.step else {
-        return Outcome::NotStarted { reason: format!("version 1 does not support the step {}", task.step.key()) };
+        return Outcome::NotStarted {
+            reason: format!("version 1 does not support the step {}", task.step.key()),
+        };
     };
     let program = match program(cmd, env) {
         Ok(program) => program,
@@ -117,7 +156,12 @@ async fn run_one(task: &Task, env: &[(String, String)], stop: &Stop, events: &Bu
     let mut lines = redact.lines();
     let hear = |_, line: String, more| {
         let line = lines.piece(&line, more);
-        events.publish(Event::Output { index: task.index, node: String::new(), error: false, line });
+        events.publish(Event::Output {
+            index: task.index,
+            node: String::new(),
+            error: false,
+            line,
+        });
     };
     let running = process::follow(&program, GRACE, &part, hear, Some(others));
     tokio::pin!(running);
@@ -131,16 +175,29 @@ async fn run_one(task: &Task, env: &[(String, String)], stop: &Stop, events: &Bu
             running.await
         }
     };
-    for (what, all) in [("leaves processes running", &ran.leaked), ("LEFT processes that could not be ended", &ran.left)] {
+    for (what, all) in [
+        ("leaves processes running", &ran.leaked),
+        ("LEFT processes that could not be ended", &ran.left),
+    ] {
         if !all.is_empty() {
-            events.warn(format!("{} {what}: {}", cmd.program, redact.apply(&all.join(", "))));
+            events.warn(format!(
+                "{} {what}: {}",
+                cmd.program,
+                redact.apply(&all.join(", "))
+            ));
         }
     }
     match ran.end {
-        _ if late => Outcome::TimedOut { limit: task.timeout.0 },
+        _ if late => Outcome::TimedOut {
+            limit: task.timeout.0,
+        },
         End::Exited(0) => Outcome::Passed,
-        End::Exited(code) => Outcome::Failed { reason: format!("exit status {code}") },
-        End::Signalled(_) => Outcome::Failed { reason: ran.end.to_string() },
+        End::Exited(code) => Outcome::Failed {
+            reason: format!("exit status {code}"),
+        },
+        End::Signalled(_) => Outcome::Failed {
+            reason: ran.end.to_string(),
+        },
         End::NotStarted(reason) => Outcome::NotStarted { reason },
         End::Stopped => Outcome::Stopped,
     }
@@ -148,13 +205,29 @@ async fn run_one(task: &Task, env: &[(String, String)], stop: &Stop, events: &Bu
 
 /// The program, with both output streams in one file, as in kinder. It is looked up in joinder's `PATH`, even if the file sets another.
 fn program(cmd: &Cmd, env: &[(String, String)]) -> Result<Program, String> {
-    let Cmd { mut program, args, dir } = cmd.clone();
+    let Cmd {
+        mut program,
+        args,
+        dir,
+    } = cmd.clone();
     if !program.contains('/') {
         let path = sys::env::var("PATH").unwrap_or_default();
-        let found = path.split(':').map(|dir| Path::new(dir).join(&program)).find(|path| executable(path));
+        let found = path
+            .split(':')
+            .map(|dir| Path::new(dir).join(&program))
+            .find(|path| executable(path));
         let help = ": joinder can take its place: `ln -s \"$(command -v joinder)\" DIR/kinder`";
         let help = if program == "kinder" { help } else { "" };
-        program = found.ok_or_else(|| format!("there is no program {program:?} in PATH{help}"))?.display().to_string();
+        program = found
+            .ok_or_else(|| format!("there is no program {program:?} in PATH{help}"))?
+            .display()
+            .to_string();
     }
-    Ok(Program { program, args, dir, env: env.to_vec(), joined: true })
+    Ok(Program {
+        program,
+        args,
+        dir,
+        env: env.to_vec(),
+        joined: true,
+    })
 }

@@ -51,7 +51,12 @@ pub struct Shared {
 ///
 /// # Errors
 /// A timeout that this kubeadm does not know.
-pub fn init(shared: &Shared, policy: &Policy, node: &str, address: Ipv4Addr) -> Result<String, String> {
+pub fn init(
+    shared: &Shared,
+    policy: &Policy,
+    node: &str,
+    address: Ipv4Addr,
+) -> Result<String, String> {
     let api = policy.config_api();
     let mut cluster = json!({
         "apiVersion": api,
@@ -63,10 +68,23 @@ pub fn init(shared: &Shared, policy: &Policy, node: &str, address: Ipv4Addr) -> 
         "apiServer": {"certSANs": ["localhost", "127.0.0.1"]},
     });
     // on a slow machine, both would give up their lease and restart; after a restart they wait until the old lease ends, so it stays short
-    let (lease, renewal) = (format!("{}s", 15 * shared.patience.min(4)), format!("{}s", 10 * shared.patience.min(4)));
-    let leases = [("leader-elect-lease-duration", &*lease), ("leader-elect-renew-deadline", &*renewal)];
-    let leases = if shared.patience > 1 { &leases[..] } else { &[] };
-    cluster["controllerManager"]["extraArgs"] = args(policy, &[&[(ALLOCATE_NODE_CIDRS, "false")], leases].concat());
+    let (lease, renewal) = (
+        format!("{}s", 15 * shared.patience.min(4)),
+        format!("{}s", 10 * shared.patience.min(4)),
+    );
+    let leases = [
+        ("leader-elect-lease-duration", &*lease),
+        ("leader-elect-renew-deadline", &*renewal),
+    ];
+    let leases = if shared.patience > 1 {
+        &leases[..]
+    } else {
+        &[]
+    };
+    cluster["controllerManager"]["extraArgs"] = args(
+        policy,
+        &[&[(ALLOCATE_NODE_CIDRS, "false")], leases].concat(),
+    );
     if !leases.is_empty() {
         cluster["scheduler"]["extraArgs"] = args(policy, leases);
     }
@@ -74,7 +92,12 @@ pub fn init(shared: &Shared, policy: &Policy, node: &str, address: Ipv4Addr) -> 
         cluster["etcd"]["local"]["imageTag"] = json!(tag);
     }
     if !shared.settings.etcd_args.is_empty() {
-        let all: Vec<(&str, &str)> = shared.settings.etcd_args.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect();
+        let all: Vec<(&str, &str)> = shared
+            .settings
+            .etcd_args
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.as_str()))
+            .collect();
         cluster["etcd"]["local"]["extraArgs"] = args(policy, &all);
     }
     if let Some(url) = &shared.external_etcd {
@@ -147,7 +170,11 @@ pub fn join(
 /// # Errors
 /// A timeout that this kubeadm does not know.
 pub fn upgrade(shared: &Shared, policy: &Policy, version: &str) -> Result<String, String> {
-    let ignored = shared.kubeadm_overrides.ignored.as_ref().map_or_else(|| json!(IGNORED_PREFLIGHT), |ignored| json!(ignored));
+    let ignored = shared
+        .kubeadm_overrides
+        .ignored
+        .as_ref()
+        .map_or_else(|| json!(IGNORED_PREFLIGHT), |ignored| json!(ignored));
     let mut upgrade = json!({
         "apiVersion": policy.config_api(),
         "kind": "UpgradeConfiguration",
@@ -177,7 +204,12 @@ fn patches(document: &mut Value, shared: &Shared) {
 
 /// Sets kubeadm's timeouts that the workflow gives, and all of them on a slow machine.
 fn limits(document: &mut Value, shared: &Shared, policy: &Policy) -> Result<(), String> {
-    let Settings { etcd_api_call, tls_bootstrap, discovery, etcd_args: _ } = shared.settings;
+    let Settings {
+        etcd_api_call,
+        tls_bootstrap,
+        discovery,
+        etcd_args: _,
+    } = shared.settings;
     let usual = Limits::default();
     let minutes = Duration::from_mins;
     for (name, given, usual) in [
@@ -194,7 +226,10 @@ fn limits(document: &mut Value, shared: &Shared, policy: &Policy) -> Result<(), 
         }
         // kubeadm 1.30 has no such setting
         if given.is_some() || (shared.patience > 1 && policy.timeouts().is_ok()) {
-            document["timeouts"][name] = json!(format!("{}ms", (given.unwrap_or(usual) * shared.patience).as_millis()));
+            document["timeouts"][name] = json!(format!(
+                "{}ms",
+                (given.unwrap_or(usual) * shared.patience).as_millis()
+            ));
         }
     }
     Ok(())
@@ -207,7 +242,10 @@ fn limits(document: &mut Value, shared: &Shared, policy: &Policy) -> Result<(), 
 pub fn ca_hash(pem: &[u8]) -> Result<String, String> {
     let der = CertificateDer::from_pem_slice(pem).map_err(|e| e.to_string())?;
     let (_, cert) = x509_parser::parse_x509_certificate(&der).map_err(|e| e.to_string())?;
-    Ok(format!("sha256:{:x}", Sha256::digest(cert.public_key().raw)))
+    Ok(format!(
+        "sha256:{:x}",
+        Sha256::digest(cert.public_key().raw)
+    ))
 }
 
 fn registration(policy: &Policy, node: &str, address: Ipv4Addr) -> Value {
@@ -221,9 +259,14 @@ fn registration(policy: &Policy, node: &str, address: Ipv4Addr) -> Value {
 
 fn args(policy: &Policy, args: &[(&str, &str)]) -> Value {
     if policy.v1beta4() {
-        args.iter().map(|(name, value)| json!({"name": name, "value": value})).collect()
+        args.iter()
+            .map(|(name, value)| json!({"name": name, "value": value}))
+            .collect()
     } else {
-        args.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect::<serde_json::Map<_, _>>().into()
+        args.iter()
+            .map(|(name, value)| ((*name).to_owned(), json!(value)))
+            .collect::<serde_json::Map<_, _>>()
+            .into()
     }
 }
 
@@ -244,7 +287,10 @@ mod tests {
             settings: Settings::default(),
             name: "joinder".into(),
             endpoint: "10.213.0.2:6443".into(),
-            secrets: Secrets { token: "abcdef.0123456789abcdef".into(), certificate_key: "00".into() },
+            secrets: Secrets {
+                token: "abcdef.0123456789abcdef".into(),
+                certificate_key: "00".into(),
+            },
             external_etcd: None,
             patience: 1,
             kubeadm_overrides: KubeadmOverrides::default(),
@@ -253,7 +299,11 @@ mod tests {
 
     #[test]
     fn preflight_errors_are_ignored_one_by_one() {
-        assert!(!IGNORED_PREFLIGHT.iter().any(|e| e.eq_ignore_ascii_case("all")));
+        assert!(
+            !IGNORED_PREFLIGHT
+                .iter()
+                .any(|e| e.eq_ignore_ascii_case("all"))
+        );
     }
 
     #[test]
@@ -264,26 +314,59 @@ mod tests {
             tls_bootstrap: None,
             etcd_args: vec![("max-learners".into(), "3".into())],
         };
-        let shared = Shared { settings, ..shared() };
+        let shared = Shared {
+            settings,
+            ..shared()
+        };
         let address = Ipv4Addr::new(10, 213, 0, 11);
         let policy = Policy::of("v1.36.3").expect("a version");
         let text = init(&shared, &policy, "cp-1", address).expect("made");
-        assert!(text.contains("    extraArgs:\n") && text.contains("name: max-learners"), "{text}");
-        assert!(text.contains("timeouts:\n") && text.contains("  etcdAPICall: 20000ms"), "{text}");
+        assert!(
+            text.contains("    extraArgs:\n") && text.contains("name: max-learners"),
+            "{text}"
+        );
+        assert!(
+            text.contains("timeouts:\n") && text.contains("  etcdAPICall: 20000ms"),
+            "{text}"
+        );
         let text = join(&shared, &policy, "cp-2", address, true, &json!({})).expect("made");
-        assert!(text.contains("  etcdAPICall: 20000ms") && text.contains("  discovery: 60000ms"), "{text}");
+        assert!(
+            text.contains("  etcdAPICall: 20000ms") && text.contains("  discovery: 60000ms"),
+            "{text}"
+        );
         let old = Policy::of("v1.30.0").expect("a version");
-        assert!(join(&shared, &old, "cp-2", address, true, &json!({})).is_err_and(|why| why.contains("1.31")));
+        assert!(
+            join(&shared, &old, "cp-2", address, true, &json!({}))
+                .is_err_and(|why| why.contains("1.31"))
+        );
     }
 
     #[test]
     fn on_a_slow_machine_all_timeouts_are_multiplied_where_kubeadm_has_them() {
-        let settings = Settings { etcd_api_call: Some(Duration::from_secs(20)), ..Settings::default() };
-        let slow = Shared { patience: 5, settings, ..shared() };
+        let settings = Settings {
+            etcd_api_call: Some(Duration::from_secs(20)),
+            ..Settings::default()
+        };
+        let slow = Shared {
+            patience: 5,
+            settings,
+            ..shared()
+        };
         let timeouts = |shared: &Shared, version: &str| {
             let policy = Policy::of(version).expect("a version");
-            let text = join(shared, &policy, "cp-2", Ipv4Addr::new(10, 213, 0, 12), true, &json!({})).expect("made");
-            text.lines().filter(|line| line.ends_with("ms")).map(|line| line.trim().to_owned()).collect::<Vec<_>>()
+            let text = join(
+                shared,
+                &policy,
+                "cp-2",
+                Ipv4Addr::new(10, 213, 0, 12),
+                true,
+                &json!({}),
+            )
+            .expect("made");
+            text.lines()
+                .filter(|line| line.ends_with("ms"))
+                .map(|line| line.trim().to_owned())
+                .collect::<Vec<_>>()
         };
         let all = [
             "controlPlaneComponentHealthCheck: 1200000ms",
@@ -295,16 +378,34 @@ mod tests {
             "upgradeManifests: 1500000ms",
         ];
         assert_eq!(timeouts(&slow, "v1.36.3"), all);
-        assert!(timeouts(&Shared { patience: 5, ..shared() }, "v1.30.0").is_empty());
+        assert!(
+            timeouts(
+                &Shared {
+                    patience: 5,
+                    ..shared()
+                },
+                "v1.30.0"
+            )
+            .is_empty()
+        );
         let policy = Policy::of("v1.36.3").expect("a version");
         let text = init(&slow, &policy, "cp-1", Ipv4Addr::new(10, 213, 0, 11)).expect("made");
-        assert_eq!(text.matches("leader-elect-renew-deadline\n").count(), 2, "controller manager and scheduler: {text}");
+        assert_eq!(
+            text.matches("leader-elect-renew-deadline\n").count(),
+            2,
+            "controller manager and scheduler: {text}"
+        );
         assert!(text.contains("directory: /kinder/patches"), "{text}");
     }
 
     #[test]
     fn plan_diff_and_apply_of_an_upgrade_get_the_new_version() {
-        let text = upgrade(&shared(), &Policy::of("v1.37.0").expect("a version"), "v1.37.0").expect("made");
+        let text = upgrade(
+            &shared(),
+            &Policy::of("v1.37.0").expect("a version"),
+            "v1.37.0",
+        )
+        .expect("made");
 
         let document: Value = serde_saphyr::from_str(&text).expect("YAML");
         for part in ["plan", "diff", "apply"] {
@@ -318,7 +419,10 @@ mod tests {
         for version in ["v1.30.0", "v1.36.3"] {
             let policy = Policy::of(version).expect("a version");
             let name = version.replace('.', "_");
-            insta::assert_snapshot!(format!("init_{name}"), init(&shared(), &policy, "cp-1", address).expect("made"));
+            insta::assert_snapshot!(
+                format!("init_{name}"),
+                init(&shared(), &policy, "cp-1", address).expect("made")
+            );
             let discovery = json!({
                 "bootstrapToken": {"token": shared().secrets.token, "apiServerEndpoint": shared().endpoint, "caCertHashes": ["sha256:00"]},
                 "tlsBootstrapToken": shared().secrets.token,

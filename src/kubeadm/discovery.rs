@@ -45,35 +45,66 @@ impl Discovery {
     pub fn of(discover: DiscoveryMode, known: &Known<'_>) -> Result<Self, String> {
         let by_file = json!({"file": {"kubeConfigPath": path::DISCOVERY}});
         let ca = STANDARD.encode(known.ca);
-        let file = |user: &str| vec![(path::DISCOVERY, kubeconfig(&ca, known.endpoint, user).into_bytes())];
+        let file = |user: &str| {
+            vec![(
+                path::DISCOVERY,
+                kubeconfig(&ca, known.endpoint, user).into_bytes(),
+            )]
+        };
         Ok(match discover {
             DiscoveryMode::Token => {
-                let mut by_token = json!({"token": known.token, "apiServerEndpoint": known.endpoint});
+                let mut by_token =
+                    json!({"token": known.token, "apiServerEndpoint": known.endpoint});
                 if known.ca.is_empty() {
                     by_token["unsafeSkipCAVerification"] = json!(true);
                 } else {
-                    by_token["caCertHashes"] = json!([config::ca_hash(known.ca).map_err(|e| format!("{}: {e}", path::CA))?]);
+                    by_token["caCertHashes"] = json!([
+                        config::ca_hash(known.ca).map_err(|e| format!("{}: {e}", path::CA))?
+                    ]);
                 }
-                Self { document: json!({"bootstrapToken": by_token, "tlsBootstrapToken": known.token}), files: Vec::new() }
+                Self {
+                    document: json!({"bootstrapToken": by_token, "tlsBootstrapToken": known.token}),
+                    files: Vec::new(),
+                }
             }
             DiscoveryMode::File => {
                 let document = json!({"file": {"kubeConfigPath": path::DISCOVERY}, "tlsBootstrapToken": known.token});
-                Self { document, files: file("") }
+                Self {
+                    document,
+                    files: file(""),
+                }
             }
-            DiscoveryMode::FileWithToken => Self { document: by_file, files: file(&format!("    token: {}\n", known.token)) },
+            DiscoveryMode::FileWithToken => Self {
+                document: by_file,
+                files: file(&format!("    token: {}\n", known.token)),
+            },
             DiscoveryMode::Embedded => {
                 let (cert, key) = credentials(known.admin)?;
-                let user = format!("    client-certificate-data: {cert}\n    client-key-data: {key}\n");
-                Self { document: by_file, files: file(&user) }
+                let user =
+                    format!("    client-certificate-data: {cert}\n    client-key-data: {key}\n");
+                Self {
+                    document: by_file,
+                    files: file(&user),
+                }
             }
             DiscoveryMode::External => {
                 let (cert, key) = credentials(known.admin)?;
                 let [cert_at, key_at] = path::DISCOVERY_CLIENT;
-                let mut files = file(&format!("    client-certificate: {cert_at}\n    client-key: {key_at}\n"));
+                let mut files = file(&format!(
+                    "    client-certificate: {cert_at}\n    client-key: {key_at}\n"
+                ));
                 for (at, text) in [(cert_at, cert), (key_at, key)] {
-                    files.push((at, STANDARD.decode(text).map_err(|e| format!("{}: {e}", path::ADMIN_CONF))?));
+                    files.push((
+                        at,
+                        STANDARD
+                            .decode(text)
+                            .map_err(|e| format!("{}: {e}", path::ADMIN_CONF))?,
+                    ));
                 }
-                Self { document: by_file, files }
+                Self {
+                    document: by_file,
+                    files,
+                }
             }
         })
     }
@@ -83,7 +114,9 @@ impl Discovery {
 fn kubeconfig(ca: &str, endpoint: &str, user: &str) -> String {
     let cluster = format!("certificate-authority-data: {ca}\n    server: https://{endpoint}");
     if user.is_empty() {
-        return format!("apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n    {cluster}\n");
+        return format!(
+            "apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n    {cluster}\n"
+        );
     }
     format!(
         "apiVersion: v1\nkind: Config\nclusters:\n- name: x\n  cluster:\n    {cluster}\ncontexts:\n- name: x\n  context:\n    cluster: x\n    user: x\ncurrent-context: x\nusers:\n- name: x\n  user:\n{user}"
@@ -95,9 +128,12 @@ fn credentials(kubeconfig: &str) -> Result<(String, String), String> {
     if kubeconfig.is_empty() {
         return Ok((String::new(), String::new()));
     }
-    let value: Value = serde_saphyr::from_str(kubeconfig).map_err(|e| format!("{}: {e}", path::ADMIN_CONF))?;
+    let value: Value =
+        serde_saphyr::from_str(kubeconfig).map_err(|e| format!("{}: {e}", path::ADMIN_CONF))?;
     let text = |name: &str| value["users"][0]["user"][name].as_str().map(str::to_owned);
-    text("client-certificate-data").zip(text("client-key-data")).ok_or_else(|| format!("{} names no certificate", path::ADMIN_CONF))
+    text("client-certificate-data")
+        .zip(text("client-key-data"))
+        .ok_or_else(|| format!("{} names no certificate", path::ADMIN_CONF))
 }
 
 #[cfg(test)]
@@ -108,27 +144,80 @@ mod tests {
 
     #[test]
     fn each_mode_has_the_credentials_in_its_name() {
-        let known = Known { endpoint: "10.0.0.2:6443", token: "abcdef.0123", ca: b"CA", admin: ADMIN };
+        let known = Known {
+            endpoint: "10.0.0.2:6443",
+            token: "abcdef.0123",
+            ca: b"CA",
+            admin: ADMIN,
+        };
         for (discover, document, files, holds) in [
-            (DiscoveryMode::File, "tlsBootstrapToken", 1, "server: https://10.0.0.2:6443"),
-            (DiscoveryMode::FileWithToken, "kubeConfigPath", 1, "token: abcdef.0123"),
-            (DiscoveryMode::Embedded, "kubeConfigPath", 1, "client-key-data: S0VZ"),
-            (DiscoveryMode::External, "kubeConfigPath", 3, "client-key: /kinder/discovery-client-key.pem"),
+            (
+                DiscoveryMode::File,
+                "tlsBootstrapToken",
+                1,
+                "server: https://10.0.0.2:6443",
+            ),
+            (
+                DiscoveryMode::FileWithToken,
+                "kubeConfigPath",
+                1,
+                "token: abcdef.0123",
+            ),
+            (
+                DiscoveryMode::Embedded,
+                "kubeConfigPath",
+                1,
+                "client-key-data: S0VZ",
+            ),
+            (
+                DiscoveryMode::External,
+                "kubeConfigPath",
+                3,
+                "client-key: /kinder/discovery-client-key.pem",
+            ),
         ] {
             let made = Discovery::of(discover, &known).expect("made");
-            assert!(made.document.to_string().contains(document), "{discover:?}: {}", made.document);
+            assert!(
+                made.document.to_string().contains(document),
+                "{discover:?}: {}",
+                made.document
+            );
             assert_eq!(made.files.len(), files, "{discover:?}");
-            let text = made.files.first().map_or_else(String::new, |(_, bytes)| String::from_utf8_lossy(bytes).into_owned());
+            let text = made.files.first().map_or_else(String::new, |(_, bytes)| {
+                String::from_utf8_lossy(bytes).into_owned()
+            });
             assert!(text.contains(holds), "{discover:?}: {text}");
-            assert_eq!(text.contains("abcdef"), discover == DiscoveryMode::FileWithToken, "{discover:?}");
+            assert_eq!(
+                text.contains("abcdef"),
+                discover == DiscoveryMode::FileWithToken,
+                "{discover:?}"
+            );
             serde_saphyr::from_str::<Value>(&text).expect("YAML");
         }
         let made = Discovery::of(DiscoveryMode::External, &known).expect("made");
-        assert_eq!(made.files[1], ("/kinder/discovery-client-cert.pem", b"CERT".to_vec()));
+        assert_eq!(
+            made.files[1],
+            ("/kinder/discovery-client-cert.pem", b"CERT".to_vec())
+        );
         let early = Discovery::of(DiscoveryMode::Token, &Known { ca: b"", ..known }).expect("made");
-        assert_eq!(early.document["bootstrapToken"]["unsafeSkipCAVerification"], true);
+        assert_eq!(
+            early.document["bootstrapToken"]["unsafeSkipCAVerification"],
+            true
+        );
         // the hash needs a certificate
-        assert!(Discovery::of(DiscoveryMode::Token, &known).is_err_and(|why| why.starts_with("/etc/kubernetes/pki/ca.crt")));
-        assert!(Discovery::of(DiscoveryMode::Embedded, &Known { admin: "users: []", ..known }).is_err());
+        assert!(
+            Discovery::of(DiscoveryMode::Token, &known)
+                .is_err_and(|why| why.starts_with("/etc/kubernetes/pki/ca.crt"))
+        );
+        assert!(
+            Discovery::of(
+                DiscoveryMode::Embedded,
+                &Known {
+                    admin: "users: []",
+                    ..known
+                }
+            )
+            .is_err()
+        );
     }
 }

@@ -24,20 +24,37 @@ impl KubeadmOverrides {
         let mut warnings = Vec::new();
 
         let subnet = PodSubnet {
-            pods: self.ipv4_subnet("podSubnet", &mut warnings)?.unwrap_or(default.pods),
-            services: self.ipv4_subnet("serviceSubnet", &mut warnings)?.unwrap_or(default.services),
+            pods: self
+                .ipv4_subnet("podSubnet", &mut warnings)?
+                .unwrap_or(default.pods),
+            services: self
+                .ipv4_subnet("serviceSubnet", &mut warnings)?
+                .unwrap_or(default.services),
             node_prefix: self.node_prefix()?.unwrap_or(default.node_prefix),
         };
-        if self.controller_manager_flag(ALLOCATE_NODE_CIDRS).is_some_and(|value| value != "false") {
-            warnings.push(format!("{ALLOCATE_NODE_CIDRS} stays false: joinder gives each Node its podCIDR from {}", subnet.pods));
+        if self
+            .controller_manager_flag(ALLOCATE_NODE_CIDRS)
+            .is_some_and(|value| value != "false")
+        {
+            warnings.push(format!(
+                "{ALLOCATE_NODE_CIDRS} stays false: joinder gives each Node its podCIDR from {}",
+                subnet.pods
+            ));
         }
 
         Ok(PodSettings { subnet, warnings })
     }
 
     /// The IPv4 subnet in a value of `networking`, which may list one of each IP family.
-    fn ipv4_subnet(&self, key: &'static str, warnings: &mut Vec<String>) -> Result<Option<Ipv4Net>, PodSubnetError> {
-        let Some(value) = self.cluster_setting(&format!("/networking/{key}")).filter(|value| **value != "") else {
+    fn ipv4_subnet(
+        &self,
+        key: &'static str,
+        warnings: &mut Vec<String>,
+    ) -> Result<Option<Ipv4Net>, PodSubnetError> {
+        let Some(value) = self
+            .cluster_setting(&format!("/networking/{key}"))
+            .filter(|value| **value != "")
+        else {
             return Ok(None);
         };
 
@@ -45,29 +62,53 @@ impl KubeadmOverrides {
         for text in value.as_str().unwrap_or_default().split(',') {
             match text.trim().parse() {
                 Ok(IpNet::V4(subnet)) => ipv4 = ipv4.or(Some(subnet.trunc())),
-                Ok(IpNet::V6(subnet)) => warnings.push(format!("networking.{key}: {subnet} is not routed: joinder's nodes have only IPv4")),
-                Err(_) => return Err(PodSubnetError::NotASubnet { key, given: value.to_string() }),
+                Ok(IpNet::V6(subnet)) => warnings.push(format!(
+                    "networking.{key}: {subnet} is not routed: joinder's nodes have only IPv4"
+                )),
+                Err(_) => {
+                    return Err(PodSubnetError::NotASubnet {
+                        key,
+                        given: value.to_string(),
+                    });
+                }
             }
         }
-        ipv4.map(Some).ok_or_else(|| PodSubnetError::NoIpv4 { key, given: value.to_string() })
+        ipv4.map(Some).ok_or_else(|| PodSubnetError::NoIpv4 {
+            key,
+            given: value.to_string(),
+        })
     }
 
     fn node_prefix(&self) -> Result<Option<u8>, PodSubnetError> {
         let flags = ["node-cidr-mask-size-ipv4", "node-cidr-mask-size"];
-        let Some(text) = flags.into_iter().find_map(|flag| self.controller_manager_flag(flag)) else {
+        let Some(text) = flags
+            .into_iter()
+            .find_map(|flag| self.controller_manager_flag(flag))
+        else {
             return Ok(None);
         };
 
-        text.parse().map(Some).map_err(|_| PodSubnetError::BadNodePrefix(format!("{text:?}")))
+        text.parse()
+            .map(Some)
+            .map_err(|_| PodSubnetError::BadNodePrefix(format!("{text:?}")))
     }
 
     /// The last value that the merged documents give to a flag of the controller manager.
     fn controller_manager_flag(&self, name: &str) -> Option<String> {
-        let documents = self.merges.iter().rev().filter(|document| document["kind"] == "ClusterConfiguration");
-        let value =
-            documents.map(|document| flag_value(&document["controllerManager"]["extraArgs"], name)).find(|value| !value.is_null())?;
+        let documents = self
+            .merges
+            .iter()
+            .rev()
+            .filter(|document| document["kind"] == "ClusterConfiguration");
+        let value = documents
+            .map(|document| flag_value(&document["controllerManager"]["extraArgs"], name))
+            .find(|value| !value.is_null())?;
 
-        Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+        Some(
+            value
+                .as_str()
+                .map_or_else(|| value.to_string(), str::to_owned),
+        )
     }
 }
 
@@ -78,7 +119,8 @@ mod tests {
     use super::*;
 
     fn overrides(settings: &str) -> KubeadmOverrides {
-        KubeadmOverrides::of(Some(&format!("kind: ClusterConfiguration\n{settings}"))).expect("a document")
+        KubeadmOverrides::of(Some(&format!("kind: ClusterConfiguration\n{settings}")))
+            .expect("a document")
     }
 
     #[test]
@@ -86,14 +128,38 @@ mod tests {
         for (settings, pods, node_prefix, warnings) in [
             ("", "10.244.0.0/16", 24, 0),
             ("networking: {podSubnet: null}", "10.244.0.0/16", 24, 0),
-            ("networking: {podSubnet: 172.29.3.0/20}", "172.29.0.0/20", 24, 0),
-            ("networking: {podSubnet: 'fd00::/56,172.29.0.0/16'}", "172.29.0.0/16", 24, 1),
-            ("controllerManager: {extraArgs: {node-cidr-mask-size: 26, allocate-node-cidrs: 'true'}}", "10.244.0.0/16", 26, 1),
-            ("controllerManager: {extraArgs: [{name: node-cidr-mask-size-ipv4, value: '25'}]}", "10.244.0.0/16", 25, 0),
+            (
+                "networking: {podSubnet: 172.29.3.0/20}",
+                "172.29.0.0/20",
+                24,
+                0,
+            ),
+            (
+                "networking: {podSubnet: 'fd00::/56,172.29.0.0/16'}",
+                "172.29.0.0/16",
+                24,
+                1,
+            ),
+            (
+                "controllerManager: {extraArgs: {node-cidr-mask-size: 26, allocate-node-cidrs: 'true'}}",
+                "10.244.0.0/16",
+                26,
+                1,
+            ),
+            (
+                "controllerManager: {extraArgs: [{name: node-cidr-mask-size-ipv4, value: '25'}]}",
+                "10.244.0.0/16",
+                25,
+                0,
+            ),
         ] {
             let read = overrides(settings).pod_settings().expect(settings);
             assert_eq!(
-                (read.subnet.pods.to_string().as_str(), read.subnet.node_prefix, read.warnings.len()),
+                (
+                    read.subnet.pods.to_string().as_str(),
+                    read.subnet.node_prefix,
+                    read.warnings.len()
+                ),
                 (pods, node_prefix, warnings)
             );
         }
@@ -102,12 +168,24 @@ mod tests {
     #[test]
     fn a_value_that_cannot_be_read_is_named() {
         for (settings, expected) in [
-            ("networking: {podSubnet: 10.244.0.0}", "networking.podSubnet: \"10.244.0.0\" is not a subnet"),
-            ("networking: {serviceSubnet: [10.96.0.0/12]}", "networking.serviceSubnet: [\"10.96.0.0/12\"] is not a subnet"),
+            (
+                "networking: {podSubnet: 10.244.0.0}",
+                "networking.podSubnet: \"10.244.0.0\" is not a subnet",
+            ),
+            (
+                "networking: {serviceSubnet: [10.96.0.0/12]}",
+                "networking.serviceSubnet: [\"10.96.0.0/12\"] is not a subnet",
+            ),
             ("networking: {podSubnet: 'fd00::/56'}", "has no IPv4 subnet"),
-            ("controllerManager: {extraArgs: {node-cidr-mask-size: large}}", "\"large\" is not a prefix length"),
+            (
+                "controllerManager: {extraArgs: {node-cidr-mask-size: large}}",
+                "\"large\" is not a prefix length",
+            ),
         ] {
-            let error = overrides(settings).pod_settings().expect_err(settings).to_string();
+            let error = overrides(settings)
+                .pod_settings()
+                .expect_err(settings)
+                .to_string();
             assert!(error.contains(expected), "{error}");
         }
     }
@@ -116,13 +194,23 @@ mod tests {
     fn the_controller_manager_never_allocates_ranges() {
         let off = json!([{"name": ALLOCATE_NODE_CIDRS, "value": "false"}]);
         for (settings, expected) in [
-            ("controllerManager: {extraArgs: [{name: allocate-node-cidrs, value: 'true'}]}", off.clone()),
+            (
+                "controllerManager: {extraArgs: [{name: allocate-node-cidrs, value: 'true'}]}",
+                off.clone(),
+            ),
             ("controllerManager: null", off.clone()),
-            ("controllerManager: {extraArgs: {v: '2'}}", json!({"v": "2", ALLOCATE_NODE_CIDRS: "false"})),
+            (
+                "controllerManager: {extraArgs: {v: '2'}}",
+                json!({"v": "2", ALLOCATE_NODE_CIDRS: "false"}),
+            ),
         ] {
-            let mut documents = [json!({"kind": "ClusterConfiguration", "controllerManager": {"extraArgs": off}})];
+            let mut documents =
+                [json!({"kind": "ClusterConfiguration", "controllerManager": {"extraArgs": off}})];
             overrides(settings).change(&mut documents);
-            assert_eq!(documents[0]["controllerManager"]["extraArgs"], expected, "{settings}");
+            assert_eq!(
+                documents[0]["controllerManager"]["extraArgs"], expected,
+                "{settings}"
+            );
         }
     }
 }

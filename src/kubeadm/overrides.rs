@@ -50,7 +50,12 @@ impl FromStr for DiscoveryMode {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let found = Self::WORDS.into_iter().find(|(word, _)| *word == text);
-        found.map(|(_, mode)| mode).ok_or_else(|| format!("use one of {}", Self::WORDS.map(|(word, _)| word).join(", ")))
+        found.map(|(_, mode)| mode).ok_or_else(|| {
+            format!(
+                "use one of {}",
+                Self::WORDS.map(|(word, _)| word).join(", ")
+            )
+        })
     }
 }
 
@@ -130,12 +135,22 @@ impl KubeadmOverrides {
     pub fn patch(&mut self, text: &str) -> Result<(), String> {
         let documents: Vec<Value> = serde_saphyr::from_multiple(text).map_err(|e| {
             // after its first line it shows the text, as joinder does
-            e.to_string().lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned()
+            e.to_string()
+                .lines()
+                .next()
+                .unwrap_or_default()
+                .trim_start_matches("error: ")
+                .to_owned()
         })?;
         for document in documents {
-            let kind = document["kind"].as_str().ok_or("a document has no `kind`; name the one that it patches")?;
+            let kind = document["kind"]
+                .as_str()
+                .ok_or("a document has no `kind`; name the one that it patches")?;
             if !KINDS.contains(&kind) {
-                return Err(format!("{kind} is not one of kubeadm's documents: {}", KINDS.join(", ")));
+                return Err(format!(
+                    "{kind} is not one of kubeadm's documents: {}",
+                    KINDS.join(", ")
+                ));
             }
             if let Some(algorithm) = document["encryptionAlgorithm"].as_str() {
                 check_key_algorithm(algorithm).map_err(|error| error.to_string())?;
@@ -147,8 +162,14 @@ impl KubeadmOverrides {
 
     /// What the merged documents set in the `ClusterConfiguration` at this JSON pointer.
     pub fn cluster_setting(&self, pointer: &str) -> Option<&Value> {
-        let documents = self.merges.iter().filter(|document| document["kind"] == "ClusterConfiguration");
-        documents.rev().find_map(|document| document.pointer(pointer)).filter(|value| !value.is_null())
+        let documents = self
+            .merges
+            .iter()
+            .filter(|document| document["kind"] == "ClusterConfiguration");
+        documents
+            .rev()
+            .find_map(|document| document.pointer(pointer))
+            .filter(|value| !value.is_null())
     }
 
     /// Applies all changes to the documents of one command.
@@ -163,10 +184,16 @@ impl KubeadmOverrides {
             }
             let is_worker = kind == "JoinConfiguration" && document.get("controlPlane").is_none();
             let controller_manager = document.get("controllerManager").cloned();
-            for wanted in self.merges.iter().filter(|wanted| wanted["kind"] == kind.as_str()) {
+            for wanted in self
+                .merges
+                .iter()
+                .filter(|wanted| wanted["kind"] == kind.as_str())
+            {
                 merge(document, wanted, true);
             }
-            if kind == "ClusterConfiguration" && document.get("controllerManager") != controller_manager.as_ref() {
+            if kind == "ClusterConfiguration"
+                && document.get("controllerManager") != controller_manager.as_ref()
+            {
                 keep_allocation_off(document);
             }
             if let Some(document) = document.as_object_mut().filter(|_| is_worker) {
@@ -177,7 +204,11 @@ impl KubeadmOverrides {
 
     fn change_cluster(&self, cluster: &mut Value) {
         if !self.gates.is_empty() {
-            let gates: Map<String, Value> = self.gates.iter().map(|(name, on)| (name.clone(), json!(on))).collect();
+            let gates: Map<String, Value> = self
+                .gates
+                .iter()
+                .map(|(name, on)| (name.clone(), json!(on)))
+                .collect();
             cluster["featureGates"] = gates.into();
         }
         if let Some(algorithm) = &self.encryption {
@@ -215,7 +246,10 @@ impl KubeadmOverrides {
 
 /// A flag's value in `extraArgs`, which is a list in v1beta4 and a map in v1beta3; null if it is not there.
 pub(super) fn flag_value<'a>(args: &'a Value, name: &str) -> &'a Value {
-    match args.as_array().and_then(|list| list.iter().rfind(|arg| arg["name"] == name)) {
+    match args
+        .as_array()
+        .and_then(|list| list.iter().rfind(|arg| arg["name"] == name))
+    {
         Some(arg) => &arg["value"],
         None => &args[name],
     }
@@ -228,16 +262,28 @@ fn keep_allocation_off(cluster: &mut Value) {
         return;
     }
 
-    let is_map = args.is_object() || (args.is_null() && cluster["apiVersion"] == "kubeadm.k8s.io/v1beta3");
-    let off = if is_map { json!({ALLOCATE_NODE_CIDRS: "false"}) } else { json!([{"name": ALLOCATE_NODE_CIDRS, "value": "false"}]) };
-    merge(cluster, &json!({"controllerManager": {"extraArgs": off}}), true);
+    let is_map =
+        args.is_object() || (args.is_null() && cluster["apiVersion"] == "kubeadm.k8s.io/v1beta3");
+    let off = if is_map {
+        json!({ALLOCATE_NODE_CIDRS: "false"})
+    } else {
+        json!([{"name": ALLOCATE_NODE_CIDRS, "value": "false"}])
+    };
+    merge(
+        cluster,
+        &json!({"controllerManager": {"extraArgs": off}}),
+        true,
+    );
 }
 
 /// RFC 7386, except that `kind` and `apiVersion` of the document stay, and that lists of arguments are merged by name.
 fn merge(into: &mut Value, from: &Value, outermost: bool) {
     if let (Value::Array(ours), Value::Array(theirs)) = (&mut *into, from)
         && !theirs.is_empty()
-        && ours.iter().chain(theirs).all(|entry| entry["name"].is_string())
+        && ours
+            .iter()
+            .chain(theirs)
+            .all(|entry| entry["name"].is_string())
     {
         ours.retain(|our| theirs.iter().all(|their| their["name"] != our["name"]));
         ours.extend(theirs.iter().cloned());
@@ -258,7 +304,11 @@ fn merge(into: &mut Value, from: &Value, outermost: bool) {
         if value.is_null() {
             into.remove(name);
         } else {
-            merge(into.entry(name.clone()).or_insert(Value::Null), value, false);
+            merge(
+                into.entry(name.clone()).or_insert(Value::Null),
+                value,
+                false,
+            );
         }
     }
 }
@@ -282,14 +332,24 @@ mod tests {
         assert_eq!(documents[0], want);
         let arg = |name: &str, value: &str| json!({"name": name, "value": value});
         let mut args = json!({"args": [arg("a", "1"), arg("b", "2")], "names": ["x"]});
-        merge(&mut args, &json!({"args": [arg("b", "3"), arg("b", "4")], "names": ["y"]}), false);
-        assert_eq!(args, json!({"args": [arg("a", "1"), arg("b", "3"), arg("b", "4")], "names": ["y"]}));
+        merge(
+            &mut args,
+            &json!({"args": [arg("b", "3"), arg("b", "4")], "names": ["y"]}),
+            false,
+        );
+        assert_eq!(
+            args,
+            json!({"args": [arg("a", "1"), arg("b", "3"), arg("b", "4")], "names": ["y"]})
+        );
         assert_eq!(documents[1], json!({"kind": "KubeletConfiguration"}));
         for (text, says) in [
             ("a: 1", "no `kind`"),
             ("kind: Pod", "Pod is not one of"),
             ("a: [", ""),
-            ("{kind: ClusterConfiguration, encryptionAlgorithm: ML-DSA-44}", "cannot read ML-DSA-44 keys"),
+            (
+                "{kind: ClusterConfiguration, encryptionAlgorithm: ML-DSA-44}",
+                "cannot read ML-DSA-44 keys",
+            ),
         ] {
             let why = kubeadm_overrides.patch(text).expect_err("wrong");
             assert!(why.contains(says), "{text}: {why}");
@@ -331,7 +391,11 @@ mod tests {
         for (word, mode) in DiscoveryMode::WORDS {
             assert_eq!(word.parse(), Ok(mode));
         }
-        assert!("bogus".parse::<DiscoveryMode>().is_err_and(|why| why.contains("file-with-token")));
+        assert!(
+            "bogus"
+                .parse::<DiscoveryMode>()
+                .is_err_and(|why| why.contains("file-with-token"))
+        );
         assert_eq!("none".parse(), Ok(CopyCerts::None));
         assert!("yes".parse::<CopyCerts>().is_err());
     }

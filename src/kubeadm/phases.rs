@@ -44,7 +44,9 @@ pub fn init(phases: bool, upload: bool, local: bool) -> Vec<Run> {
         (false, true) => vec![("init", &["--upload-certs"])],
         (false, false) => vec![("init", &[])],
         (true, _) => {
-            let wanted = |run: &&Run| (upload || **run != UPLOAD_CERTS) && (local || run.0 != "init phase etcd local");
+            let wanted = |run: &&Run| {
+                (upload || **run != UPLOAD_CERTS) && (local || run.0 != "init phase etcd local")
+            };
             INIT.iter().filter(wanted).copied().collect()
         }
     }
@@ -58,7 +60,10 @@ pub fn join(phases: bool, control_plane: bool, policy: &Policy, local: bool) -> 
         (true, true) if policy.stages().is_ok() => JOIN,
         (true, true) => JOIN_BEFORE,
     };
-    all.iter().filter(|run| local || run.0 != "join phase etcd-join").copied().collect()
+    all.iter()
+        .filter(|run| local || run.0 != "join phase etcd-join")
+        .copied()
+        .collect()
 }
 
 #[cfg(test)]
@@ -75,6 +80,13 @@ mod tests {
         assert_eq!(join(true, true, &old, true).len(), 4);
         assert_eq!(join(true, false, &new, true), JOIN_WORKER);
         assert_eq!(init(false, true, true), [("init", &["--upload-certs"][..])]);
-        assert_eq!((init(true, true, true).len(), init(true, false, true).len(), init(true, false, false).len()), (12, 11, 10));
+        assert_eq!(
+            (
+                init(true, true, true).len(),
+                init(true, false, true).len(),
+                init(true, false, false).len()
+            ),
+            (12, 11, 10)
+        );
     }
 }

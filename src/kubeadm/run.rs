@@ -71,8 +71,15 @@ impl Kubeadm {
     ///
     /// # Errors
     /// [`KubeadmError`]; [`KubeadmError::Failed`] has kubeadm's own error.
-    pub async fn run(&self, node: &Node, command: &str, config: &str, args: &[&str]) -> Result<(), KubeadmError> {
-        node.write(path::KUBEADM_CONFIG, 0o600, config.as_bytes()).await?;
+    pub async fn run(
+        &self,
+        node: &Node,
+        command: &str,
+        config: &str,
+        args: &[&str],
+    ) -> Result<(), KubeadmError> {
+        node.write(path::KUBEADM_CONFIG, 0o600, config.as_bytes())
+            .await?;
         let mut all = vec!["--config", path::KUBEADM_CONFIG];
         all.extend(args);
         self.plain(node, command, &all).await
@@ -83,17 +90,31 @@ impl Kubeadm {
     /// # Errors
     /// As [`Kubeadm::run`]. If the member could not be removed, kubeadm only warns.
     pub async fn reset(&self, node: &Node) -> Result<(), KubeadmError> {
-        self.plain(node, "reset", &["--force", "--cri-socket", path::CRI]).await
+        self.plain(node, "reset", &["--force", "--cri-socket", path::CRI])
+            .await
     }
 
     /// The same without a configuration.
     ///
     /// # Errors
     /// As [`Kubeadm::run`].
-    pub async fn plain(&self, node: &Node, command: &str, args: &[&str]) -> Result<(), KubeadmError> {
-        let argv = std::iter::once("kubeadm").chain(command.split(' ')).chain(args.iter().copied());
-        let argv: Vec<String> = argv.map(str::to_owned).chain([format!("--v={}", self.level)]).collect();
-        self.events.publish(Event::KubeadmStarted { node: node.name.clone(), argv: argv.clone() });
+    pub async fn plain(
+        &self,
+        node: &Node,
+        command: &str,
+        args: &[&str],
+    ) -> Result<(), KubeadmError> {
+        let argv = std::iter::once("kubeadm")
+            .chain(command.split(' '))
+            .chain(args.iter().copied());
+        let argv: Vec<String> = argv
+            .map(str::to_owned)
+            .chain([format!("--v={}", self.level)])
+            .collect();
+        self.events.publish(Event::KubeadmStarted {
+            node: node.name.clone(),
+            argv: argv.clone(),
+        });
         let began = Instant::now();
         let mut follow = Follow::default();
         let end = self.follow(node, argv, &mut follow).await;
@@ -102,7 +123,11 @@ impl Kubeadm {
             _ => None,
         };
         let error = kubeadm::error(&follow.lines).filter(|_| code != Some(0));
-        let phase = error.as_deref().and_then(kubeadm::failed_phase).map(str::to_owned).or(follow.phase);
+        let phase = error
+            .as_deref()
+            .and_then(kubeadm::failed_phase)
+            .map(str::to_owned)
+            .or(follow.phase);
         self.events.publish(Event::KubeadmFinished {
             node: node.name.clone(),
             code,
@@ -120,27 +145,59 @@ impl Kubeadm {
             End::Exited(code) => {
                 let exit = code.map_or_else(
                     || KILLED.to_owned(),
-                    |c| format!("exit code {c}, last line: {}", follow.lines.last().map_or("", |(_, line)| line)),
+                    |c| {
+                        format!(
+                            "exit code {c}, last line: {}",
+                            follow.lines.last().map_or("", |(_, line)| line)
+                        )
+                    },
                 );
-                Err(KubeadmError::Failed { command, node, phase, error: error.unwrap_or(exit) })
+                Err(KubeadmError::Failed {
+                    command,
+                    node,
+                    phase,
+                    error: error.unwrap_or(exit),
+                })
             }
         }
     }
 
-    async fn follow(&self, node: &Node, argv: Vec<String>, follow: &mut Follow) -> Result<End, NodeError> {
+    async fn follow(
+        &self,
+        node: &Node,
+        argv: Vec<String>,
+        follow: &mut Follow,
+    ) -> Result<End, NodeError> {
         let mut process = node.agent().run(argv);
         let mut redact = self.redact.lines_to_judge();
         loop {
-            let Some(output) = process.next_or_stop(&self.stop).await else { return Ok(End::Stopped) };
+            let Some(output) = process.next_or_stop(&self.stop).await else {
+                return Ok(End::Stopped);
+            };
             match output? {
-                Output::Line { pipe, seen, text, more } => {
+                Output::Line {
+                    pipe,
+                    seen,
+                    text,
+                    more,
+                } => {
                     let line = redact.piece(&text, more);
                     // the raw line: the text that replaces a secret looks like a phase
-                    if let Some(phase) = kubeadm::phase(&text).filter(|p| follow.phase.as_deref() != Some(p)) {
+                    if let Some(phase) =
+                        kubeadm::phase(&text).filter(|p| follow.phase.as_deref() != Some(p))
+                    {
                         follow.phase = Some(phase.to_owned());
-                        self.events.publish(Event::KubeadmPhase { node: node.name.clone(), seen, phase: phase.to_owned() });
+                        self.events.publish(Event::KubeadmPhase {
+                            node: node.name.clone(),
+                            seen,
+                            phase: phase.to_owned(),
+                        });
                     }
-                    self.events.publish(Event::KubeadmLine { node: node.name.clone(), seen, line: line.clone() });
+                    self.events.publish(Event::KubeadmLine {
+                        node: node.name.clone(),
+                        seen,
+                        line: line.clone(),
+                    });
                     follow.keep(pipe, line, more);
                 }
                 Output::Exited { .. } if process.is_stopped() => return Ok(End::Stopped),

@@ -48,18 +48,48 @@ pub async fn predict(
     at_once: bool,
     limits: Limits,
 ) -> Result<Prediction, String> {
-    let (now, patience) = (Stamp::now(), Patience { limit: STALE, every: GLANCE, stop: CancellationToken::new() });
-    let is_new = |record: &ClusterState| nodes.iter().all(|node| record.last(&node.name).is_none_or(|sample| sample.seen > now));
+    let (now, patience) = (
+        Stamp::now(),
+        Patience {
+            limit: STALE,
+            every: GLANCE,
+            stop: CancellationToken::new(),
+        },
+    );
+    let is_new = |record: &ClusterState| {
+        nodes.iter().all(|node| {
+            record
+                .last(&node.name)
+                .is_none_or(|sample| sample.seen > now)
+        })
+    };
     // a node without a new sample is one that could not be asked
     last_seen(&patience, async || observer.look(is_new), |all| *all).await;
-    seen(nodes, absent, observer).await.predict(joining, at_once, limits)
+    seen(nodes, absent, observer)
+        .await
+        .predict(joining, at_once, limits)
 }
 
 /// What a join would meet.
 async fn seen(nodes: &[Arc<Node>], absent: &[Absent], observer: &Observer) -> Situation {
-    let control_planes: Vec<&Arc<Node>> = nodes.iter().filter(|node| node.role == Role::ControlPlane).collect();
-    let (settled, facts) = tokio::join!(settled(&control_planes), join_all(control_planes.iter().map(|node| facts(node))));
-    observer.look(|record| situation(record, Stamp::now(), &control_planes, absent, settled, &facts))
+    let control_planes: Vec<&Arc<Node>> = nodes
+        .iter()
+        .filter(|node| node.role == Role::ControlPlane)
+        .collect();
+    let (settled, facts) = tokio::join!(
+        settled(&control_planes),
+        join_all(control_planes.iter().map(|node| facts(node)))
+    );
+    observer.look(|record| {
+        situation(
+            record,
+            Stamp::now(),
+            &control_planes,
+            absent,
+            settled,
+            &facts,
+        )
+    })
 }
 
 /// What one node reports.
@@ -73,25 +103,39 @@ struct Facts {
 async fn facts(node: &Node) -> Facts {
     match node.script(FACTS, &[], ASK).await {
         Ok(said) => read(&said),
-        Err(e) => Facts { max_learners: Err(e.to_string()), kubeadm_runs: false, kubeadm: None },
+        Err(e) => Facts {
+            max_learners: Err(e.to_string()),
+            kubeadm_runs: false,
+            kubeadm: None,
+        },
     }
 }
 
 fn read(said: &str) -> Facts {
-    let words: Vec<&str> = said.lines().filter_map(|line| line.strip_prefix("etcd ")).collect();
+    let words: Vec<&str> = said
+        .lines()
+        .filter_map(|line| line.strip_prefix("etcd "))
+        .collect();
     let flag = words.iter().enumerate().find_map(|(at, word)| {
         let rest = word.trim_start_matches('-').strip_prefix("max-learners")?;
-        rest.strip_prefix('=').or_else(|| words.get(at + 1).copied())
+        rest.strip_prefix('=')
+            .or_else(|| words.get(at + 1).copied())
     });
     let max_learners = match flag {
         _ if words.is_empty() => Err("no etcd runs there".to_owned()),
         None => Ok(MAX_LEARNERS),
-        Some(number) => number.parse().map_err(|_| format!("--max-learners is {number:?}")),
+        Some(number) => number
+            .parse()
+            .map_err(|_| format!("--max-learners is {number:?}")),
     };
     Facts {
         max_learners,
         kubeadm_runs: said.lines().any(|line| line == "kubeadm"),
-        kubeadm: said.lines().find_map(|line| line.strip_prefix("version ")).map(str::to_owned).filter(|version| !version.is_empty()),
+        kubeadm: said
+            .lines()
+            .find_map(|line| line.strip_prefix("version "))
+            .map(str::to_owned)
+            .filter(|version| !version.is_empty()),
     }
 }
 
@@ -104,7 +148,11 @@ async fn settled(nodes: &[&Arc<Node>]) -> Result<Vec<Member>, String> {
             Err(said) => why.push(said),
         }
     }
-    Err(if why.is_empty() { "there is no control plane".into() } else { why.join("; ") })
+    Err(if why.is_empty() {
+        "there is no control plane".into()
+    } else {
+        why.join("; ")
+    })
 }
 
 fn situation(
@@ -122,7 +170,10 @@ fn situation(
         max_learners: facts.max_learners.clone(),
         kubeadm_runs: facts.kubeadm_runs,
         last: record.last_status(&node.name).cloned(),
-        held: record.last(&node.name).and_then(|sample| record.held(sample.status.as_ref()?.id)).cloned(),
+        held: record
+            .last(&node.name)
+            .and_then(|sample| record.held(sample.status.as_ref()?.id))
+            .cloned(),
         lacks_peer_metric: record
             .nodes
             .get(&node.name)
@@ -139,12 +190,27 @@ fn situation(
         held: None,
         lacks_peer_metric: false,
     });
-    let list = settled.as_ref().ok().or_else(|| record.newest_list()).cloned().unwrap_or_default();
+    let list = settled
+        .as_ref()
+        .ok()
+        .or_else(|| record.newest_list())
+        .cloned()
+        .unwrap_or_default();
     let all: Vec<Asked> = asked.chain(down).collect();
     // the next node to join has no member yet, if there is such a node: its kubeadm counts
-    let stranger = nodes.iter().position(|node| !Member::of_node(&list, &node.name, node.address).is_some_and(Member::started));
-    let kubeadm = stranger.and_then(|at| facts.get(at)?.kubeadm.clone()).or_else(|| facts.iter().find_map(|facts| facts.kubeadm.clone()));
-    Situation { kubeadm: kubeadm.unwrap_or_default(), list, settled: settled.map(drop), nodes: all, now }
+    let stranger = nodes.iter().position(|node| {
+        !Member::of_node(&list, &node.name, node.address).is_some_and(Member::started)
+    });
+    let kubeadm = stranger
+        .and_then(|at| facts.get(at)?.kubeadm.clone())
+        .or_else(|| facts.iter().find_map(|facts| facts.kubeadm.clone()));
+    Situation {
+        kubeadm: kubeadm.unwrap_or_default(),
+        list,
+        settled: settled.map(drop),
+        nodes: all,
+        now,
+    }
 }
 
 fn reply(sample: Option<&EtcdSample>, lost: Option<&str>, now: Stamp) -> Reply {
@@ -153,7 +219,9 @@ fn reply(sample: Option<&EtcdSample>, lost: Option<&str>, now: Stamp) -> Reply {
     };
     let age = now.since(sample.seen);
     match &sample.status {
-        _ if age > extended(STALE) => Reply::Unseen(format!("there was no sample for {}", human(age))),
+        _ if age > extended(STALE) => {
+            Reply::Unseen(format!("there was no sample for {}", human(age)))
+        }
         Some(status) => Reply::Status(Box::new(status.clone())),
         None => Reply::Silent(sample.error.clone().unwrap_or_default()),
     }
@@ -167,31 +235,68 @@ mod tests {
     #[test]
     fn a_nodes_answer_is_read() {
         let line = "etcd etcd\netcd --name=cp-1\netcd --max-learners=3\nversion v1.36.3\n";
-        assert_eq!(read(line), Facts { max_learners: Ok(3), kubeadm_runs: false, kubeadm: Some("v1.36.3".into()) });
+        assert_eq!(
+            read(line),
+            Facts {
+                max_learners: Ok(3),
+                kubeadm_runs: false,
+                kubeadm: Some("v1.36.3".into())
+            }
+        );
         let apart = read("kubeadm\netcd etcd\netcd --max-learners\netcd 2\nversion \n");
-        assert_eq!(apart, Facts { max_learners: Ok(2), kubeadm_runs: true, kubeadm: None });
+        assert_eq!(
+            apart,
+            Facts {
+                max_learners: Ok(2),
+                kubeadm_runs: true,
+                kubeadm: None
+            }
+        );
         assert_eq!(read("etcd etcd\n").max_learners, Ok(1));
         assert_eq!(read("").max_learners, Err("no etcd runs there".into()));
         assert!(read("etcd --max-learners=many\n").max_learners.is_err());
     }
 
     fn at(s: u64) -> Stamp {
-        Stamp { mono: s * 1_000_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: s * 1_000_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     fn sample(s: u64, id: Option<u64>) -> EtcdSample {
-        let status = id.map(|id| MemberStatus { id: MemberId(id), ..MemberStatus::default() });
+        let status = id.map(|id| MemberStatus {
+            id: MemberId(id),
+            ..MemberStatus::default()
+        });
         let error = status.is_none().then(|| "refused".to_owned());
-        EtcdSample { seen: at(s), members: None, status, error, gap_ms: None, looks: 1, missed: 0 }
+        EtcdSample {
+            seen: at(s),
+            members: None,
+            status,
+            error,
+            gap_ms: None,
+            looks: 1,
+            missed: 0,
+        }
     }
 
     #[test]
     fn an_old_sample_or_a_lost_agent_says_nothing_of_now() {
         let (up, down) = (sample(10, Some(1)), sample(10, None));
         assert!(matches!(reply(Some(&up), None, at(12)), Reply::Status(_)));
-        assert_eq!(reply(Some(&down), None, at(12)), Reply::Silent("refused".into()));
-        assert_eq!(reply(Some(&up), None, at(20)), Reply::Unseen("there was no sample for 10.0s".into()));
-        assert_eq!(reply(Some(&up), Some("lost"), at(10)), Reply::Unseen("lost".into()));
+        assert_eq!(
+            reply(Some(&down), None, at(12)),
+            Reply::Silent("refused".into())
+        );
+        assert_eq!(
+            reply(Some(&up), None, at(20)),
+            Reply::Unseen("there was no sample for 10.0s".into())
+        );
+        assert_eq!(
+            reply(Some(&up), Some("lost"), at(10)),
+            Reply::Unseen("lost".into())
+        );
         assert!(matches!(reply(None, None, at(10)), Reply::Unseen(_)));
     }
 
@@ -199,19 +304,44 @@ mod tests {
     fn connections_count_since_they_were_seen_and_start_again_after_silence() {
         let mut record = ClusterState::default();
         let see = |record: &mut ClusterState, s, peers: &[u64]| {
-            let metrics = EtcdMetrics { active_peers: peers.iter().map(|id| MemberId(*id)).collect(), ..EtcdMetrics::default() };
+            let metrics = EtcdMetrics {
+                active_peers: peers.iter().map(|id| MemberId(*id)).collect(),
+                ..EtcdMetrics::default()
+            };
             record.metrics(s, "cp-1", at(s), &metrics);
         };
         record.sample(1, "cp-1", &sample(1, Some(1)));
         assert_eq!(record.held(MemberId(1)), None, "its metrics were not read");
         see(&mut record, 2, &[2]);
         see(&mut record, 5, &[2, 3]);
-        let since = |record: &ClusterState, peer| record.held(MemberId(1)).and_then(|held| held.get(&MemberId(peer)).copied());
-        assert_eq!(since(&record, 2), Some(Since { at: at(2), begin_seen: false }));
-        assert_eq!(since(&record, 3), Some(Since { at: at(5), begin_seen: true }));
+        let since = |record: &ClusterState, peer| {
+            record
+                .held(MemberId(1))
+                .and_then(|held| held.get(&MemberId(peer)).copied())
+        };
+        assert_eq!(
+            since(&record, 2),
+            Some(Since {
+                at: at(2),
+                begin_seen: false
+            })
+        );
+        assert_eq!(
+            since(&record, 3),
+            Some(Since {
+                at: at(5),
+                begin_seen: true
+            })
+        );
         see(&mut record, 10, &[3]);
         see(&mut record, 11, &[2, 3]);
-        assert_eq!(since(&record, 2), Some(Since { at: at(11), begin_seen: true }));
+        assert_eq!(
+            since(&record, 2),
+            Some(Since {
+                at: at(11),
+                begin_seen: true
+            })
+        );
         record.sample(12, "cp-1", &sample(12, None));
         assert_eq!(record.held(MemberId(1)), None);
     }

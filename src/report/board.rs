@@ -67,7 +67,10 @@ pub struct Row {
 
 /// An etcd member.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact that a reader asks for by name")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a fact that a reader asks for by name"
+)]
 pub struct Member {
     /// Its ID in hexadecimal.
     pub id: String,
@@ -107,24 +110,52 @@ pub struct Use {
 /// Width of one component's use: `0.05 123MiB`.
 const USE: usize = 13;
 /// Components, in the order of their columns.
-const COMPONENTS: [(&str, &str); 4] = [("etcd", "ETCD"), ("kube-apiserver", "API SERVER"), ("kubelet", "KUBELET"), ("node", "WHOLE NODE")];
+const COMPONENTS: [(&str, &str); 4] = [
+    ("etcd", "ETCD"),
+    ("kube-apiserver", "API SERVER"),
+    ("kubelet", "KUBELET"),
+    ("node", "WHOLE NODE"),
+];
 
 impl Board {
     /// What counts as a change for a reader: indexes, sizes, times and resource use do not.
     pub(super) fn essence(&self) -> String {
-        let member = |m: &Member| format!("{} {} {} {} {} {}", m.id, m.name, m.learner, m.started, m.leads, m.answers);
-        let rows =
-            self.nodes.iter().map(|row| format!("{} {} {}", row.node, row.state, row.member.as_ref().map(member).unwrap_or_default()));
+        let member = |m: &Member| {
+            format!(
+                "{} {} {} {} {} {}",
+                m.id, m.name, m.learner, m.started, m.leads, m.answers
+            )
+        };
+        let rows = self.nodes.iter().map(|row| {
+            format!(
+                "{} {} {}",
+                row.node,
+                row.state,
+                row.member.as_ref().map(member).unwrap_or_default()
+            )
+        });
         let strangers = self.strangers.iter().map(member);
-        let head = format!("{:?} {:?} {:?} {:?}", self.leader, self.term, self.alarms, self.clusters);
-        std::iter::once(head).chain(rows).chain(strangers).collect::<Vec<_>>().join("\n")
+        let head = format!(
+            "{:?} {:?} {:?} {:?}",
+            self.leader, self.term, self.alarms, self.clusters
+        );
+        std::iter::once(head)
+            .chain(rows)
+            .chain(strangers)
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 
     /// Lines that fit the terminal's width and height.
     pub(super) fn lines(&self, size: Size) -> Vec<(Tone, String)> {
         let mut all = vec![(Tone::Plain, self.head())];
         let names: Vec<String> = self.nodes.iter().map(|row| self.short(&row.node)).collect();
-        let name = names.iter().map(|name| width(name)).max().unwrap_or(4).clamp(4, 30);
+        let name = names
+            .iter()
+            .map(|name| width(name))
+            .max()
+            .unwrap_or(4)
+            .clamp(4, 30);
         let components = components(size.columns, name);
         all.push((Tone::Faint, titles(name, &components)));
         let room = size.rows.saturating_sub(8 + self.strangers.len()).max(1);
@@ -132,26 +163,54 @@ impl Board {
             all.push(row.line(short, name, &components));
         }
         if self.nodes.len() > room {
-            all.push((Tone::Faint, format!("  … and {} more nodes", self.nodes.len() - room)));
+            all.push((
+                Tone::Faint,
+                format!("  … and {} more nodes", self.nodes.len() - room),
+            ));
         }
-        all.extend(
-            self.strangers.iter().map(|member| (Tone::Doubt, format!("  {} belongs to no node: {}", member.label(), member.words()))),
-        );
+        all.extend(self.strangers.iter().map(|member| {
+            (
+                Tone::Doubt,
+                format!(
+                    "  {} belongs to no node: {}",
+                    member.label(),
+                    member.words()
+                ),
+            )
+        }));
         all.extend(self.tail());
         let columns = size.columns.saturating_sub(1);
-        all.into_iter().map(|(tone, line)| (tone, cut(&one_line(&line), columns).trim_end().to_owned())).collect()
+        all.into_iter()
+            .map(|(tone, line)| (tone, cut(&one_line(&line), columns).trim_end().to_owned()))
+            .collect()
     }
 
     fn head(&self) -> String {
-        let count = |n: usize, one: &str| if n == 1 { format!("1 {one}") } else { format!("{n} {one}s") };
+        let count = |n: usize, one: &str| {
+            if n == 1 {
+                format!("1 {one}")
+            } else {
+                format!("{n} {one}s")
+            }
+        };
         let leader = match (&self.leader, self.term) {
-            (Some(leader), Some(term)) => format!("{} is leader in term {term}", self.short(leader)),
+            (Some(leader), Some(term)) => {
+                format!("{} is leader in term {term}", self.short(leader))
+            }
             (None, Some(term)) => format!("no leader in term {term}"),
             (_, None) => "no etcd member answers".to_owned(),
         };
         let kubernetes = unless_empty(" · Kubernetes ", &self.kubernetes, "");
-        let members = format!("{}, {}", count(self.voters, "voter"), count(self.learners, "learner"));
-        format!("{}{kubernetes} · {members} · {leader} · {}", self.cluster, self.at.strftime("%H:%M:%S"))
+        let members = format!(
+            "{}, {}",
+            count(self.voters, "voter"),
+            count(self.learners, "learner")
+        );
+        format!(
+            "{}{kubernetes} · {members} · {leader} · {}",
+            self.cluster,
+            self.at.strftime("%H:%M:%S")
+        )
     }
 
     fn tail(&self) -> Vec<(Tone, String)> {
@@ -162,7 +221,13 @@ impl Board {
             Some(slot) => {
                 let started = if slot.started { "" } else { ", not started" };
                 let seen = crate::sys::clock::human(std::time::Duration::from_millis(slot.seen_ms));
-                (Tone::Doubt, format!("learner slot: held by {}{started}, for {seen}", self.short(&slot.holder)))
+                (
+                    Tone::Doubt,
+                    format!(
+                        "learner slot: held by {}{started}, for {seen}",
+                        self.short(&slot.holder)
+                    ),
+                )
             }
         };
         let alarms = match self.alarms.first() {
@@ -172,17 +237,36 @@ impl Board {
         };
         let mut tail = vec![slot, alarms];
         if self.clusters.len() > 1 {
-            tail.push((Tone::Bad, format!("members belong to {} different clusters: {}", self.clusters.len(), self.clusters.join(", "))));
+            tail.push((
+                Tone::Bad,
+                format!(
+                    "members belong to {} different clusters: {}",
+                    self.clusters.len(),
+                    self.clusters.join(", ")
+                ),
+            ));
         }
-        let why = |row: &Row| row.why.as_ref().map(|why| (Tone::Doubt, format!("{}: {why}", self.short(&row.node))));
+        let why = |row: &Row| {
+            row.why
+                .as_ref()
+                .map(|why| (Tone::Doubt, format!("{}: {why}", self.short(&row.node))))
+        };
         // A node without a member yet is fine.
-        tail.extend(self.nodes.iter().filter(|row| row.state != "running" || row.member.is_some()).filter_map(why).take(4));
+        tail.extend(
+            self.nodes
+                .iter()
+                .filter(|row| row.state != "running" || row.member.is_some())
+                .filter_map(why)
+                .take(4),
+        );
         tail
     }
 
     /// A node's name without the prefix that all have in common.
     fn short(&self, name: &str) -> String {
-        name.strip_prefix(&format!("{}-", self.cluster)).unwrap_or(name).to_owned()
+        name.strip_prefix(&format!("{}-", self.cluster))
+            .unwrap_or(name)
+            .to_owned()
     }
 }
 
@@ -196,8 +280,17 @@ fn components(columns: usize, name: usize) -> Vec<(&'static str, &'static str)> 
 }
 
 fn titles(name: usize, components: &[(&str, &str)]) -> String {
-    let uses = components.iter().fold(String::new(), |all, (_, title)| all + " " + &fit(title, USE));
-    format!("  {} {} {:>7} {:>6} {:>9}{uses}", fit("NODE", name), fit("MEMBER", 20), "LAG", "SYNC", "STORE")
+    let uses = components.iter().fold(String::new(), |all, (_, title)| {
+        all + " " + &fit(title, USE)
+    });
+    format!(
+        "  {} {} {:>7} {:>6} {:>9}{uses}",
+        fit("NODE", name),
+        fit("MEMBER", 20),
+        "LAG",
+        "SYNC",
+        "STORE"
+    )
 }
 
 impl Row {
@@ -212,18 +305,39 @@ impl Row {
         let of = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
         let member = self.member.as_ref();
         let lag = of(member.and_then(|m| m.lag).map(|lag| lag.to_string()));
-        let sync = of(member.and_then(|m| m.in_sync).map(|percent| format!("{:.0} %", percent.floor())));
+        let sync = of(member
+            .and_then(|m| m.in_sync)
+            .map(|percent| format!("{:.0} %", percent.floor())));
         let store = of(member.and_then(|m| m.db_size).map(size));
-        let words = |component: &str| self.used.get(component).map_or_else(|| "-".to_owned(), use_words);
-        let uses = components.iter().fold(String::new(), |all, (component, _)| all + " " + &fit(&words(component), USE));
-        (tone, format!("  {} {} {lag:>7} {sync:>6} {store:>9}{uses}", fit(short, name), fit(&state, 20)))
+        let words = |component: &str| {
+            self.used
+                .get(component)
+                .map_or_else(|| "-".to_owned(), use_words)
+        };
+        let uses = components
+            .iter()
+            .fold(String::new(), |all, (component, _)| {
+                all + " " + &fit(&words(component), USE)
+            });
+        (
+            tone,
+            format!(
+                "  {} {} {lag:>7} {sync:>6} {store:>9}{uses}",
+                fit(short, name),
+                fit(&state, 20)
+            ),
+        )
     }
 }
 
 impl Member {
     /// Its name, or its ID if it has no name yet.
     fn label(&self) -> &str {
-        if self.name.is_empty() { &self.id } else { &self.name }
+        if self.name.is_empty() {
+            &self.id
+        } else {
+            &self.name
+        }
     }
 
     fn words(&self) -> String {
@@ -239,8 +353,14 @@ impl Member {
 }
 
 fn use_words(used: &Use) -> String {
-    let cores = used.cores.map_or_else(|| "-".to_owned(), |cores| format!("{cores:.2}"));
-    let memory = if used.working_set > 0 { used.working_set } else { used.rss };
+    let cores = used
+        .cores
+        .map_or_else(|| "-".to_owned(), |cores| format!("{cores:.2}"));
+    let memory = if used.working_set > 0 {
+        used.working_set
+    } else {
+        used.rss
+    };
     format!("{cores:>5} {}", size(memory))
 }
 
@@ -251,7 +371,11 @@ fn size(bytes: u64) -> String {
         1..1_024 => format!("{bytes}B"),
         1_024..1_048_576 => format!("{}KiB", bytes >> 10),
         1_048_576..1_073_741_824 => format!("{}MiB", bytes >> 20),
-        _ => format!("{}.{}GiB", bytes >> 30, ((bytes >> 20) % 1_024) * 10 / 1_024),
+        _ => format!(
+            "{}.{}GiB",
+            bytes >> 30,
+            ((bytes >> 20) % 1_024) * 10 / 1_024
+        ),
     }
 }
 
@@ -276,7 +400,11 @@ mod tests {
     }
 
     fn row(n: usize, member: Option<Member>) -> Row {
-        let used = |cores, mib: u64| Use { cores, rss: mib << 19, working_set: mib << 20 };
+        let used = |cores, mib: u64| Use {
+            cores,
+            rss: mib << 19,
+            working_set: mib << 20,
+        };
         let used = [
             ("etcd", used(Some(0.031), 60)),
             ("kube-apiserver", used(Some(0.12), 400)),
@@ -289,7 +417,10 @@ mod tests {
             state: "running".into(),
             why: None,
             member,
-            used: used.into_iter().map(|(name, used)| (name.to_owned(), used)).collect(),
+            used: used
+                .into_iter()
+                .map(|(name, used)| (name.to_owned(), used))
+                .collect(),
         }
     }
 
@@ -297,11 +428,21 @@ mod tests {
         let name = |n: usize| format!("demo-control-plane-{n}");
         let mut third = row(
             3,
-            Some(Member { answers: false, index: None, lag: None, in_sync: None, db_size: None, ..member("a3", &name(3), false, 0) }),
+            Some(Member {
+                answers: false,
+                index: None,
+                lag: None,
+                in_sync: None,
+                db_size: None,
+                ..member("a3", &name(3), false, 0)
+            }),
         );
         third.why = Some("127.0.0.1:2379: Connection refused".into());
         let mut gone = row(5, None);
-        (gone.state, gone.why) = ("not answering".into(), Some("lost the agent in demo-control-plane-5".into()));
+        (gone.state, gone.why) = (
+            "not answering".into(),
+            Some("lost the agent in demo-control-plane-5".into()),
+        );
         gone.used.clear();
         let mut worker = row(1, None);
         (worker.node, worker.role) = ("demo-worker-1".into(), "worker".into());
@@ -313,7 +454,11 @@ mod tests {
             learners: 1,
             leader: Some(name(1)),
             term: Some(2),
-            slot: Some(Slot { holder: name(4), started: true, seen_ms: 12_300 }),
+            slot: Some(Slot {
+                holder: name(4),
+                started: true,
+                seen_ms: 12_300,
+            }),
             alarms: vec![],
             clusters: vec!["c1".into()],
             nodes: vec![
@@ -330,7 +475,10 @@ mod tests {
 
     fn drawn(board: &Board, columns: usize, rows: usize) -> String {
         let lines = board.lines(Size { columns, rows });
-        assert!(lines.iter().all(|(_, line)| width(line) < columns.max(1)), "{lines:#?}");
+        assert!(
+            lines.iter().all(|(_, line)| width(line) < columns.max(1)),
+            "{lines:#?}"
+        );
         lines.into_iter().map(|(_, line)| line + "\n").collect()
     }
 
@@ -347,12 +495,22 @@ mod tests {
         board.alarms = vec!["memberID:1 alarm:NOSPACE".into()];
         board.clusters = vec!["c1".into(), "c2".into()];
         (board.leader, board.slot) = (None, None);
-        board.strangers = vec![Member { started: false, answers: false, ..member("dead", "\x1b[2J", true, 0) }];
+        board.strangers = vec![Member {
+            started: false,
+            answers: false,
+            ..member("dead", "\x1b[2J", true, 0)
+        }];
         insta::assert_snapshot!("board_trouble", drawn(&board, 100, 40));
         (board.term, board.nodes, board.alarms) = (None, vec![], vec![]);
         let text = drawn(&board, 100, 40);
-        assert!(text.contains("learner slot: unknown") && text.contains("alarms: unknown"), "{text}");
-        assert!(text.contains("no etcd member answers") && !text.contains('\x1b'), "{text}");
+        assert!(
+            text.contains("learner slot: unknown") && text.contains("alarms: unknown"),
+            "{text}"
+        );
+        assert!(
+            text.contains("no etcd member answers") && !text.contains('\x1b'),
+            "{text}"
+        );
         drawn(&board, 1, 1);
     }
 
@@ -361,7 +519,10 @@ mod tests {
         let mut board = board();
         board.nodes = (1..=50).map(|n| row(n, None)).collect();
         let text = drawn(&board, 80, 20);
-        assert!(text.contains("… and 38 more nodes") && text.lines().count() < 20, "{text}");
+        assert!(
+            text.contains("… and 38 more nodes") && text.lines().count() < 20,
+            "{text}"
+        );
     }
 
     #[test]
@@ -372,8 +533,14 @@ mod tests {
             other.essence() == board().essence()
         };
         assert!(same(|b| b.nodes[1].used.clear()));
-        assert!(same(|b| b.nodes[1].member.as_mut().expect("one").index = Some(7)));
-        assert!(!same(|b| b.nodes[3].member.as_mut().expect("one").learner = false));
+        assert!(same(
+            |b| b.nodes[1].member.as_mut().expect("one").index = Some(7)
+        ));
+        assert!(!same(|b| b.nodes[3]
+            .member
+            .as_mut()
+            .expect("one")
+            .learner = false));
         assert!(!same(|b| b.nodes[0].state = "exited".into()));
         assert!(!same(|b| b.term = Some(3)));
         assert!(!same(|b| b.alarms.push("x".into())));
@@ -382,7 +549,11 @@ mod tests {
 
     #[test]
     fn every_field_is_described() {
-        let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/watch.md")).expect("there");
+        let page = std::fs::read_to_string(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/docs/reference/watch.md"
+        ))
+        .expect("there");
         let mut board = board();
         board.strangers = vec![member("dead", "", true, 0)];
         let json = serde_json::to_value(&board).expect("JSON");
@@ -392,12 +563,18 @@ mod tests {
                 serde_json::Value::Object(all) => {
                     for (key, value) in all {
                         let component = COMPONENTS.iter().any(|(name, _)| *name == key);
-                        assert!(component || page.contains(&format!("`{key}`")), "docs/reference/watch.md says nothing of {key}");
+                        assert!(
+                            component || page.contains(&format!("`{key}`")),
+                            "docs/reference/watch.md says nothing of {key}"
+                        );
                         open.push(value);
                     }
                 }
                 serde_json::Value::Array(all) => open.extend(all),
-                serde_json::Value::Null | serde_json::Value::Bool(_) | serde_json::Value::Number(_) | serde_json::Value::String(_) => {}
+                serde_json::Value::Null
+                | serde_json::Value::Bool(_)
+                | serde_json::Value::Number(_)
+                | serde_json::Value::String(_) => {}
             }
         }
     }

@@ -26,7 +26,9 @@ pub enum CompareError {
     #[error(transparent)]
     Events(#[from] RebuildError),
     /// No two of their cases belong together.
-    #[error("{0} and {1} have no case in common; name two runs of the same workflow, or two runs with one case each")]
+    #[error(
+        "{0} and {1} have no case in common; name two runs of the same workflow, or two runs with one case each"
+    )]
     NothingInCommon(PathBuf, PathBuf),
     /// A page cannot be written.
     #[error("cannot write {0}: {1}")]
@@ -43,16 +45,28 @@ pub fn compare(dir: &Path, other_dir: &Path) -> Result<Compared, CompareError> {
 
     let mut first_page = None;
     for state in &run.cases {
-        let Some(other) = other_run.cases.iter().find(|other| is_one_pair || other.case.name == state.case.name) else { continue };
+        let Some(other) = other_run
+            .cases
+            .iter()
+            .find(|other| is_one_pair || other.case.name == state.case.name)
+        else {
+            continue;
+        };
 
         let path = dir.join(&state.case.folder).join(COMPARISON);
-        let written = page::compare(state, other).and_then(|page| write_atomic(&path, &page, 0o644));
+        let written =
+            page::compare(state, other).and_then(|page| write_atomic(&path, &page, 0o644));
         written.map_err(|error| CompareError::Write(path.clone(), error))?;
         first_page.get_or_insert(path);
     }
 
-    let page = first_page.ok_or_else(|| CompareError::NothingInCommon(dir.to_owned(), other_dir.to_owned()))?;
-    let doubts = other_run.doubts.iter().map(|doubt| format!("{}: {doubt}", other_dir.display())).collect();
+    let page = first_page
+        .ok_or_else(|| CompareError::NothingInCommon(dir.to_owned(), other_dir.to_owned()))?;
+    let doubts = other_run
+        .doubts
+        .iter()
+        .map(|doubt| format!("{}: {doubt}", other_dir.display()))
+        .collect();
     Ok(Compared { page, doubts })
 }
 
@@ -75,7 +89,10 @@ impl Run {
         for case in &mut cases {
             case.run.finished = state.finished;
         }
-        Ok(Self { cases, doubts: doubts.words(state.finished.is_some()) })
+        Ok(Self {
+            cases,
+            doubts: doubts.words(state.finished.is_some()),
+        })
     }
 }
 
@@ -88,7 +105,11 @@ mod tests {
 
     fn record(script: &Script) -> tempfile::TempDir {
         let dir = tempfile::tempdir().expect("a folder");
-        let lines: Vec<String> = script.entries.iter().map(|entry| serde_json::to_string(entry).expect("JSON")).collect();
+        let lines: Vec<String> = script
+            .entries
+            .iter()
+            .map(|entry| serde_json::to_string(entry).expect("JSON"))
+            .collect();
         fs::write(dir.path().join("events.jsonl"), lines.join("\n")).expect("written");
         dir
     }
@@ -96,7 +117,10 @@ mod tests {
     #[test]
     fn only_rows_whose_verdicts_differ_are_marked() {
         let (passing, failing) = (record(&Script::passing()), record(&Script::failing()));
-        let page = |other: &Path| fs::read_to_string(compare(passing.path(), other).expect("compared").page).expect("written");
+        let page = |other: &Path| {
+            fs::read_to_string(compare(passing.path(), other).expect("compared").page)
+                .expect("written")
+        };
 
         assert!(page(failing.path()).contains(r#"<tr class="differs">"#));
         assert!(!page(passing.path()).contains(r#"<tr class="differs">"#));
@@ -111,6 +135,9 @@ mod tests {
         assert!(matrix.path().join("03-case/compare.html").is_file());
 
         let refused = compare(single.path(), matrix.path());
-        assert!(matches!(refused, Err(CompareError::NothingInCommon(..))), "{refused:?}");
+        assert!(
+            matches!(refused, Err(CompareError::NothingInCommon(..))),
+            "{refused:?}"
+        );
     }
 }

@@ -27,12 +27,17 @@ impl Seen<'_> {
 
     /// Each failure, with its round.
     pub(super) fn failures(&self) -> impl Iterator<Item = (&Entry, &Reason)> {
-        self.failed.iter().flat_map(|round| failures(round).map(move |reason| (*round, reason)))
+        self.failed
+            .iter()
+            .flat_map(|round| failures(round).map(move |reason| (*round, reason)))
     }
 
     /// In how many rounds this check failed.
     fn count(&self, check: &str) -> usize {
-        self.failed.iter().filter(|round| failures(round).any(|reason| reason.check == check)).count()
+        self.failed
+            .iter()
+            .filter(|round| failures(round).any(|reason| reason.check == check))
+            .count()
     }
 
     /// Are `failed` rounds here at least three times as frequent as `old_failed` rounds in `old`?
@@ -42,19 +47,22 @@ impl Seen<'_> {
 
     /// A failure that `old` does not have, or has much less often. A known bug only equals itself, because its check names the issue.
     pub(super) fn new_failure(&self, old: &Self) -> Option<(&Entry, &Reason)> {
-        self.failures().find(|(_, reason)| match old.count(&reason.check) {
-            0 => true,
-            before => self.is_more_frequent(self.count(&reason.check), old, before),
-        })
+        self.failures()
+            .find(|(_, reason)| match old.count(&reason.check) {
+                0 => true,
+                before => self.is_more_frequent(self.count(&reason.check), old, before),
+            })
     }
 
     pub(super) fn is_worse_than(&self, old: &Self) -> bool {
-        self.is_more_frequent(self.failed.len(), old, old.failed.len()) || self.new_failure(old).is_some()
+        self.is_more_frequent(self.failed.len(), old, old.failed.len())
+            || self.new_failure(old).is_some()
     }
 
     /// At the failure rate seen here, is the chance that `passes` rounds all pass below 5 %?
     pub(super) fn rules_out(&self, passes: usize) -> bool {
-        !self.failed.is_empty() && (count(self.passed) / count(self.conclusive())).powf(count(passes)) < 0.05
+        !self.failed.is_empty()
+            && (count(self.passed) / count(self.conclusive())).powf(count(passes)) < 0.05
     }
 
     /// `failed in 2 of 3 rounds`.
@@ -63,15 +71,32 @@ impl Seen<'_> {
             0 if self.inconclusive > 0 => return "inconclusive".into(),
             0 => return "not run".into(),
             1 => String::new(),
-            all => format!(" in {} of {all} rounds", if self.failed.is_empty() { all } else { self.failed.len() }),
+            all => format!(
+                " in {} of {all} rounds",
+                if self.failed.is_empty() {
+                    all
+                } else {
+                    self.failed.len()
+                }
+            ),
         };
-        format!("{}{all}", if self.failed.is_empty() { "passed" } else { "failed" })
+        format!(
+            "{}{all}",
+            if self.failed.is_empty() {
+                "passed"
+            } else {
+                "failed"
+            }
+        )
     }
 }
 
 /// All reasons why a round counts as failed. That a known failure did not happen is no failure here.
 pub(super) fn failures(round: &Entry) -> impl Iterator<Item = &Reason> {
-    let real = round.reasons.iter().filter(|reason| round.outcome == Outcome::Failed && !reason.check.contains(KNOWN_BAD));
+    let real = round
+        .reasons
+        .iter()
+        .filter(|reason| round.outcome == Outcome::Failed && !reason.check.contains(KNOWN_BAD));
     round.known.iter().chain(real)
 }
 
@@ -80,16 +105,33 @@ pub(super) fn compared(new: &[Duration], old: &[Duration]) -> Option<String> {
     if new.len().min(old.len()) < ENOUGH {
         return None;
     }
-    let quarters =
-        |times: &[Duration]| Some([quantile(times, 0.25)?, quantile(times, 0.5)?, quantile(times, 0.75)?].map(|t| t.as_secs_f64()));
+    let quarters = |times: &[Duration]| {
+        Some(
+            [
+                quantile(times, 0.25)?,
+                quantile(times, 0.5)?,
+                quantile(times, 0.75)?,
+            ]
+            .map(|t| t.as_secs_f64()),
+        )
+    };
     let [new, old] = [quarters(new)?, quarters(old)?];
     let cell = |[low, half, high]: [f64; 3]| format!("{half:.1} s ({low:.1}–{high:.1})");
-    Some(format!("{} | {} | {:.2}", cell(new), cell(old), new[1] / old[1]))
+    Some(format!(
+        "{} | {} | {:.2}",
+        cell(new),
+        cell(old),
+        new[1] / old[1]
+    ))
 }
 
 /// The Mann-Whitney test: chance alone gives more than two standard deviations in less than 5 % of all comparisons.
 pub(super) fn difference(new: &[Duration], old: &[Duration]) -> &'static str {
-    let count = |of: fn(&Duration, &Duration) -> bool| new.iter().map(|new| old.iter().filter(|old| of(new, old)).count()).sum::<usize>();
+    let count = |of: fn(&Duration, &Duration) -> bool| {
+        new.iter()
+            .map(|new| old.iter().filter(|old| of(new, old)).count())
+            .sum::<usize>()
+    };
     let (slower, faster) = (count(Duration::gt), count(Duration::lt));
     let variance = new.len() * old.len() * (new.len() + old.len() + 1) / 3;
     match () {
@@ -106,7 +148,11 @@ mod tests {
     #[test]
     fn a_difference_that_chance_explains_is_not_reported() {
         let old = [25, 31, 31, 32, 32].map(Duration::from_secs);
-        for (new, wanted) in [([30, 33, 34, 34, 35], "no clear difference"), ([33; 5], "slower"), ([20; 5], "faster")] {
+        for (new, wanted) in [
+            ([30, 33, 34, 34, 35], "no clear difference"),
+            ([33; 5], "slower"),
+            ([20; 5], "faster"),
+        ] {
             assert_eq!(difference(&new.map(Duration::from_secs), &old), wanted);
         }
     }

@@ -32,12 +32,37 @@ pub fn failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), Rebuil
     let mut open = BTreeMap::new();
     let (mut ended, mut began, mut of) = (None, BTreeSet::new(), 0);
     let doubts = unmasked_events(dir, |entry| match entry.event {
-        Event::CaseStarted { index, of: all, case: name, file, choice, seed, vars, repeat, .. } => {
+        Event::CaseStarted {
+            index,
+            of: all,
+            case: name,
+            file,
+            choice,
+            seed,
+            vars,
+            repeat,
+            ..
+        } => {
             began.insert(index);
             of = all;
-            open.insert(index, FailedCase { name, file, choice, seed, vars, repeat });
+            open.insert(
+                index,
+                FailedCase {
+                    name,
+                    file,
+                    choice,
+                    seed,
+                    vars,
+                    repeat,
+                },
+            );
         }
-        Event::CaseFinished { index, failed: None, inconclusive: false, .. } => drop(open.remove(&index)),
+        Event::CaseFinished {
+            index,
+            failed: None,
+            inconclusive: false,
+            ..
+        } => drop(open.remove(&index)),
         Event::RunFinished { exit, .. } => ended = Some(exit),
         _ => {}
     })?;
@@ -51,7 +76,9 @@ pub fn failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), Rebuil
     let bad = ended.filter(|exit| [100, 102].contains(exit));
     match bad {
         Some(exit) if open.is_empty() => Err(RebuildError::NotWhole(path(), exit)),
-        None if open.is_empty() && !doubts.is_empty() => Err(RebuildError::Doubtful(path(), doubts)),
+        None if open.is_empty() && !doubts.is_empty() => {
+            Err(RebuildError::Doubtful(path(), doubts))
+        }
         _ => Ok((open.into_values().collect(), doubts)),
     }
 }
@@ -65,21 +92,53 @@ mod tests {
     fn what_failed_and_what_has_no_end_is_run_again() {
         let dir = tempfile::tempdir().expect("a folder");
         let script = Script::matrix();
-        let lines: Vec<String> = script.entries.iter().map(|entry| serde_json::to_string(entry).expect("JSON")).collect();
+        let lines: Vec<String> = script
+            .entries
+            .iter()
+            .map(|entry| serde_json::to_string(entry).expect("JSON"))
+            .collect();
         std::fs::write(dir.path().join("events.jsonl"), lines.join("\n") + "\n").expect("written");
-        let found = failed_cases(dir.path()).expect("read").0.into_iter().map(|case| (case.choice[0].1.clone(), case.seed));
-        assert_eq!(found.collect::<Vec<_>>(), [("parallel".to_owned(), 7), ("it's all".to_owned(), 7)]);
+        let found = failed_cases(dir.path())
+            .expect("read")
+            .0
+            .into_iter()
+            .map(|case| (case.choice[0].1.clone(), case.seed));
+        assert_eq!(
+            found.collect::<Vec<_>>(),
+            [("parallel".to_owned(), 7), ("it's all".to_owned(), 7)]
+        );
         assert!(failed_cases(&dir.path().join("no-such-run")).is_err());
-        let failing = Script::failing().entries.into_iter().filter(|entry| !matches!(entry.event, Event::CaseStarted { .. }));
-        let lost: Vec<String> = failing.map(|entry| serde_json::to_string(&entry).expect("JSON")).collect();
+        let failing = Script::failing()
+            .entries
+            .into_iter()
+            .filter(|entry| !matches!(entry.event, Event::CaseStarted { .. }));
+        let lost: Vec<String> = failing
+            .map(|entry| serde_json::to_string(&entry).expect("JSON"))
+            .collect();
         std::fs::write(dir.path().join("events.jsonl"), lost.join("\n") + "\n").expect("written");
-        let why = failed_cases(dir.path()).expect_err("what failed is lost").to_string();
-        assert!(why.contains("exit code 100, but no failed case is recorded"), "{why}");
+        let why = failed_cases(dir.path())
+            .expect_err("what failed is lost")
+            .to_string();
+        assert!(
+            why.contains("exit code 100, but no failed case is recorded"),
+            "{why}"
+        );
         // a run that was stopped after its first case, which passed
-        let first = Script::matrix().entries.into_iter().take_while(|entry| !matches!(entry.event, Event::CaseStarted { index: 2, .. }));
-        let stopped: Vec<String> = first.map(|entry| serde_json::to_string(&entry).expect("JSON")).collect();
-        std::fs::write(dir.path().join("events.jsonl"), stopped.join("\n") + "\n").expect("written");
-        let why = failed_cases(dir.path()).expect_err("the others may have failed").to_string();
-        assert!(why.contains("the run has no end") && why.contains("never started"), "{why}");
+        let first = Script::matrix()
+            .entries
+            .into_iter()
+            .take_while(|entry| !matches!(entry.event, Event::CaseStarted { index: 2, .. }));
+        let stopped: Vec<String> = first
+            .map(|entry| serde_json::to_string(&entry).expect("JSON"))
+            .collect();
+        std::fs::write(dir.path().join("events.jsonl"), stopped.join("\n") + "\n")
+            .expect("written");
+        let why = failed_cases(dir.path())
+            .expect_err("the others may have failed")
+            .to_string();
+        assert!(
+            why.contains("the run has no end") && why.contains("never started"),
+            "{why}"
+        );
     }
 }

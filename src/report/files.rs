@@ -12,14 +12,22 @@ pub(super) type Drawn = (PathBuf, io::Result<Vec<u8>>);
 
 /// The files of a case that has just ended or was interrupted.
 pub(super) fn of_case(run: &State, case: &Case, now: Stamp) -> Vec<Drawn> {
-    let mut files = vec![(Path::new(&case.folder).join(junit::FILE), junit::xml(case, now))];
+    let mut files = vec![(
+        Path::new(&case.folder).join(junit::FILE),
+        junit::xml(case, now),
+    )];
     files.extend(pages(run, case));
     files
 }
 
 /// The files about the whole run. The last case's page is written again, because the exit code is now known.
 pub(super) fn of_run(run: &State) -> Vec<Drawn> {
-    let mut files: Vec<Drawn> = run.cases().last().into_iter().flat_map(|case| pages(run, case)).collect();
+    let mut files: Vec<Drawn> = run
+        .cases()
+        .last()
+        .into_iter()
+        .flat_map(|case| pages(run, case))
+        .collect();
     if run.cases().any(|case| case.of > 1) {
         files.push((page::INDEX.into(), page::index(run)));
     }
@@ -28,5 +36,8 @@ pub(super) fn of_run(run: &State) -> Vec<Drawn> {
 
 fn pages(run: &State, case: &Case) -> [Drawn; 2] {
     let folder = Path::new(&case.folder);
-    [(folder.join(page::FILE), page::page(run, case)), (folder.join(trace::FILE), trace::json(run, case))]
+    [
+        (folder.join(page::FILE), page::page(run, case)),
+        (folder.join(trace::FILE), trace::json(run, case)),
+    ]
 }

@@ -29,10 +29,24 @@ pub(super) fn lines(run: &State, now: Stamp, size: Size) -> Vec<(Tone, String)> 
     below.push((Tone::Faint, totals(run, now)));
     // Leaves earlier output visible above.
     let room = (size.rows * 2 / 3).saturating_sub(below.len()).max(1);
-    let mut all = run.case.as_ref().map(|case| nodes(run, case, now, size.columns, room)).unwrap_or_default();
+    let mut all = run
+        .case
+        .as_ref()
+        .map(|case| nodes(run, case, now, size.columns, room))
+        .unwrap_or_default();
     all.extend(below);
     // The last column stays free, because some terminals wrap when it is written.
-    all.into_iter().map(|(tone, line)| (tone, cut(&plain(&line).replace('\n', " "), size.columns.saturating_sub(1)))).collect()
+    all.into_iter()
+        .map(|(tone, line)| {
+            (
+                tone,
+                cut(
+                    &plain(&line).replace('\n', " "),
+                    size.columns.saturating_sub(1),
+                ),
+            )
+        })
+        .collect()
 }
 
 /// A node that exists.
@@ -42,19 +56,49 @@ struct Row<'a> {
     since: Stamp,
 }
 
-fn nodes<'a>(run: &'a State, case: &Case, now: Stamp, columns: usize, room: usize) -> Vec<(Tone, String)> {
-    let row = |(name, node): (_, &'a NodeState)| node.activity().map(|(activity, since)| Row { name, activity, since });
-    let there: Vec<Row<'_>> = run.cluster.sorted().into_iter().filter(|(_, node)| !node.gone).filter_map(row).collect();
+fn nodes<'a>(
+    run: &'a State,
+    case: &Case,
+    now: Stamp,
+    columns: usize,
+    room: usize,
+) -> Vec<(Tone, String)> {
+    let row = |(name, node): (_, &'a NodeState)| {
+        node.activity().map(|(activity, since)| Row {
+            name,
+            activity,
+            since,
+        })
+    };
+    let there: Vec<Row<'_>> = run
+        .cluster
+        .sorted()
+        .into_iter()
+        .filter(|(_, node)| !node.gone)
+        .filter_map(row)
+        .collect();
     let shown = choose(&there, room);
-    let longest = there.iter().map(|node| width(&plain(case.short(node.name)))).max().unwrap_or_default();
+    let longest = there
+        .iter()
+        .map(|node| width(&plain(case.short(node.name))))
+        .max()
+        .unwrap_or_default();
     // Two columns at the start, three between, one free at the end.
     let free = columns.saturating_sub(MEMBER + TIME + 6);
-    let name = if free.saturating_sub(longest) >= LEAST_PHASE { longest } else { longest.min(free / 2) };
+    let name = if free.saturating_sub(longest) >= LEAST_PHASE {
+        longest
+    } else {
+        longest.min(free / 2)
+    };
     let phase = free.saturating_sub(name).min(36);
     let mut lines: Vec<(Tone, String)> = shown
         .iter()
         .map(|node| {
-            let tone = if node.activity.is_busy() { Tone::Plain } else { Tone::Faint };
+            let tone = if node.activity.is_busy() {
+                Tone::Plain
+            } else {
+                Tone::Faint
+            };
             let line = format!(
                 "  {} {} {} {:>TIME$}",
                 fit_end(&plain(case.short(node.name)), name),
@@ -66,7 +110,10 @@ fn nodes<'a>(run: &'a State, case: &Case, now: Stamp, columns: usize, room: usiz
         })
         .collect();
     if shown.len() < there.len() {
-        lines.push((Tone::Faint, format!("  … and {} more", there.len() - shown.len())));
+        lines.push((
+            Tone::Faint,
+            format!("  … and {} more", there.len() - shown.len()),
+        ));
     }
     lines
 }
@@ -104,7 +151,12 @@ fn choose<'a, 'b>(nodes: &'b [Row<'a>], room: usize) -> Vec<&'b Row<'a>> {
         return nodes.iter().collect();
     }
     let mut places: Vec<usize> = (0..nodes.len()).collect();
-    places.sort_by_key(|&at| (!nodes[at].activity.is_busy(), std::cmp::Reverse(nodes[at].since)));
+    places.sort_by_key(|&at| {
+        (
+            !nodes[at].activity.is_busy(),
+            std::cmp::Reverse(nodes[at].since),
+        )
+    });
     places.truncate(room - 1);
     places.sort_unstable();
     places.into_iter().map(|at| &nodes[at]).collect()
@@ -112,24 +164,50 @@ fn choose<'a, 'b>(nodes: &'b [Row<'a>], room: usize) -> Vec<&'b Row<'a>> {
 
 fn tasks(case: &Case, now: Stamp) -> impl Iterator<Item = (Tone, String)> {
     case.tasks.iter().filter_map(move |task| {
-        let TaskState::Running { began } = task.state else { return None };
+        let TaskState::Running { began } = task.state else {
+            return None;
+        };
         let indent = if task.plan.group.is_some() { "  " } else { "" };
-        let limit = if task.plan.limit == std::time::Duration::MAX { String::new() } else { format!(" of {}", human(task.plan.limit)) };
-        Some((Tone::Plain, format!("{indent}▶ {} {}{limit}", task.plan.name, human(now.since(began)))))
+        let limit = if task.plan.limit == std::time::Duration::MAX {
+            String::new()
+        } else {
+            format!(" of {}", human(task.plan.limit))
+        };
+        Some((
+            Tone::Plain,
+            format!(
+                "{indent}▶ {} {}{limit}",
+                task.plan.name,
+                human(now.since(began))
+            ),
+        ))
     })
 }
 
 fn totals(run: &State, now: Stamp) -> String {
     let mut parts = Vec::new();
     if let Some(case) = &run.case {
-        let ended = case.tasks.iter().filter(|task| matches!(task.state, TaskState::Ended { .. })).count();
+        let ended = case
+            .tasks
+            .iter()
+            .filter(|task| matches!(task.state, TaskState::Ended { .. }))
+            .count();
         if case.of > 1 {
             parts.push(format!("case {} of {}", case.index, case.of));
         }
         parts.push(format!("{ended} of {} tasks", case.tasks.len()));
-        let verdicts =
-            [(Verdict::Fail, "failed"), (Verdict::Inconclusive, "inconclusive"), (Verdict::Known, "known"), (Verdict::Pass, "passed")];
-        parts.extend(verdicts.iter().filter(|(v, _)| case.verdicts(*v) > 0).map(|(v, word)| format!("{} {word}", case.verdicts(*v))));
+        let verdicts = [
+            (Verdict::Fail, "failed"),
+            (Verdict::Inconclusive, "inconclusive"),
+            (Verdict::Known, "known"),
+            (Verdict::Pass, "passed"),
+        ];
+        parts.extend(
+            verdicts
+                .iter()
+                .filter(|(v, _)| case.verdicts(*v) > 0)
+                .map(|(v, word)| format!("{} {word}", case.verdicts(*v))),
+        );
         if case.of > 1 {
             parts.push(format!("this case {}", human(now.since(case.began))));
         }
@@ -137,7 +215,10 @@ fn totals(run: &State, now: Stamp) -> String {
     if run.cases().any(|case| case.of > 1) {
         parts.push(format!("cases: {}", cases(run)));
     }
-    parts.push(format!("{} in all", human(run.began.map(|began| now.since(began)).unwrap_or_default())));
+    parts.push(format!(
+        "{} in all",
+        human(run.began.map(|began| now.since(began)).unwrap_or_default())
+    ));
     parts.join(" · ")
 }
 
@@ -151,7 +232,11 @@ pub(super) fn cases(run: &State) -> String {
         (CaseEnd::Passed, "passed"),
     ];
     let counted = counted(&ends.map(|(end, word)| (run.count(end), word)));
-    if counted.is_empty() { "none ended".into() } else { counted }
+    if counted.is_empty() {
+        "none ended".into()
+    } else {
+        counted
+    }
 }
 
 #[cfg(test)]
@@ -161,15 +246,24 @@ mod tests {
 
     fn drawn(script: &Script, columns: usize, rows: usize) -> String {
         let lines = lines(&run_of(script), script.now(), Size { columns, rows });
-        assert!(lines.iter().all(|(_, line)| width(line) < columns), "{lines:#?}");
+        assert!(
+            lines.iter().all(|(_, line)| width(line) < columns),
+            "{lines:#?}"
+        );
         assert!(lines.len() < rows, "{} lines in {rows} rows", lines.len());
-        lines.into_iter().map(|(_, line)| line.trim_end().to_owned() + "\n").collect()
+        lines
+            .into_iter()
+            .map(|(_, line)| line.trim_end().to_owned() + "\n")
+            .collect()
     }
 
     #[test]
     fn nodes_tasks_and_totals_fit_any_width() {
         for columns in [40, 80, 200] {
-            insta::assert_snapshot!(format!("live_{columns}"), drawn(&Script::joining(), columns, 24));
+            insta::assert_snapshot!(
+                format!("live_{columns}"),
+                drawn(&Script::joining(), columns, 24)
+            );
         }
     }
 
@@ -182,7 +276,10 @@ mod tests {
         let text = drawn(&script, 80, 24);
         insta::assert_snapshot!("live_100_nodes", text);
         for number in [7, 64, 100] {
-            assert!(text.contains(&format!("control-plane-{number} ")), "{number} is busy");
+            assert!(
+                text.contains(&format!("control-plane-{number} ")),
+                "{number} is busy"
+            );
         }
     }
 
@@ -201,7 +298,12 @@ mod tests {
     #[test]
     fn tasks_of_a_group_stand_below_it() {
         let text = drawn(&Script::grouped(), 60, 24);
-        assert!(text.starts_with("▶ together ") && text.contains("\n  ▶ join others ") && text.contains("\n  ▶ exec in all "), "{text}");
+        assert!(
+            text.starts_with("▶ together ")
+                && text.contains("\n  ▶ join others ")
+                && text.contains("\n  ▶ exec in all "),
+            "{text}"
+        );
     }
 
     #[test]

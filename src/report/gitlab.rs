@@ -8,16 +8,30 @@ use crate::sys::clock::Stamp;
 
 /// Opens the section of a case, or of a task in it, which is folded. Its header follows on the same line.
 pub(super) fn open(case: &Case, task: Option<usize>, at: Stamp) -> String {
-    let options = if task.is_some() { "[collapsed=true]" } else { "" };
-    format!("section_start:{}:{}{options}\r\x1b[0K", at.wall.as_second(), name(case, task))
+    let options = if task.is_some() {
+        "[collapsed=true]"
+    } else {
+        ""
+    };
+    format!(
+        "section_start:{}:{}{options}\r\x1b[0K",
+        at.wall.as_second(),
+        name(case, task)
+    )
 }
 
 /// Closes a section.
 pub(super) fn close(case: &Case, task: Option<usize>, at: Stamp) -> String {
-    format!("section_end:{}:{}\r\x1b[0K\n", at.wall.as_second(), name(case, task))
+    format!(
+        "section_end:{}:{}\r\x1b[0K\n",
+        at.wall.as_second(),
+        name(case, task)
+    )
 }
 
 fn name(case: &Case, task: Option<usize>) -> String {
-    let task = task.map(|index| format!("_task_{index}")).unwrap_or_default();
+    let task = task
+        .map(|index| format!("_task_{index}"))
+        .unwrap_or_default();
     format!("joinder_case_{}{task}", case.index)
 }

@@ -20,7 +20,12 @@ pub(super) struct Line {
 /// `None` at the end of the file.
 pub(super) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
     let mut bytes = Vec::new();
-    if reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut bytes)? == 0 {
+    if reader
+        .by_ref()
+        .take(MAX_LINE_BYTES)
+        .read_until(b'\n', &mut bytes)?
+        == 0
+    {
         return Ok(None);
     }
 
@@ -34,10 +39,19 @@ pub(super) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
 /// Why a line cannot be read, with the remedy if another program has reformatted the file.
 pub(super) fn describe_error(line: &[u8], error: &serde_json::Error) -> String {
     match line.trim_ascii() {
-        _ if line.len() as u64 >= MAX_LINE_BYTES => format!("it exceeds the limit of {} MiB for a line", MAX_LINE_BYTES >> 20),
-        [b'['] | [b'[', b'{' | b' ', ..] => "it begins a JSON array; write one object per line: jq -c '.[]'".into(),
-        [b'{'] => "its object continues on the next line; write one object per line: jq -c .".into(),
-        text if text.windows(3).any(|part| part == b"}\r{") => r"its objects end with CR, not with a line feed: tr '\r' '\n'".into(),
+        _ if line.len() as u64 >= MAX_LINE_BYTES => format!(
+            "it exceeds the limit of {} MiB for a line",
+            MAX_LINE_BYTES >> 20
+        ),
+        [b'['] | [b'[', b'{' | b' ', ..] => {
+            "it begins a JSON array; write one object per line: jq -c '.[]'".into()
+        }
+        [b'{'] => {
+            "its object continues on the next line; write one object per line: jq -c .".into()
+        }
+        text if text.windows(3).any(|part| part == b"}\r{") => {
+            r"its objects end with CR, not with a line feed: tr '\r' '\n'".into()
+        }
         _ => {
             let position = format!(" at line {} column {}", error.line(), error.column());
             let message = error.to_string();

@@ -17,7 +17,12 @@ const ALWAYS_CURRENT_TASKS: usize = 100;
 
 /// Says what could not be written.
 fn failed(path: &Path) -> impl Fn(io::Error) -> io::Error {
-    move |e| io::Error::new(e.kind(), format!("cannot write artifacts to {}: {e}", path.display()))
+    move |e| {
+        io::Error::new(
+            e.kind(),
+            format!("cannot write artifacts to {}: {e}", path.display()),
+        )
+    }
 }
 
 /// A run's artifacts.
@@ -40,7 +45,14 @@ impl Artifacts {
         let events = dir.join("events.jsonl");
         replaceable(&events).map_err(failed(dir))?;
         let file = File::create(events).map_err(failed(dir))?;
-        Ok(Self { dir: dir.to_owned(), events: BufWriter::new(file), logs: Logs::new(dir), ledger: None, junit_changes: 0, failed: None })
+        Ok(Self {
+            dir: dir.to_owned(),
+            events: BufWriter::new(file),
+            logs: Logs::new(dir),
+            ledger: None,
+            junit_changes: 0,
+            failed: None,
+        })
     }
 
     /// Also appends each round to a ledger.
@@ -69,20 +81,30 @@ impl Artifacts {
         }
         if let Some(case) = &run.case {
             if junit::changes(&entry.event) && self.is_junit_due(case) {
-                self.put([(Path::new(&case.folder).join(junit::FILE), junit::xml(case, entry.at))]);
+                self.put([(
+                    Path::new(&case.folder).join(junit::FILE),
+                    junit::xml(case, entry.at),
+                )]);
             }
             let written = self.logs.apply(entry, case);
             self.note(written);
         }
         if let (Event::RunFinished { exit, took }, true) = (&entry.event, run.done.is_empty()) {
-            self.put([(PathBuf::from(junit::FILE), junit::without_case(*exit, *took))]);
+            self.put([(
+                PathBuf::from(junit::FILE),
+                junit::without_case(*exit, *took),
+            )]);
         }
     }
 
     /// Counts a change of the JUnit file. Writing it takes longer the more tasks it has, so a long case writes it less often.
     fn is_junit_due(&mut self, case: &Case) -> bool {
         self.junit_changes += 1;
-        let interval = if case.tasks.len() <= ALWAYS_CURRENT_TASKS { 1 } else { case.tasks.len() / 10 };
+        let interval = if case.tasks.len() <= ALWAYS_CURRENT_TASKS {
+            1
+        } else {
+            case.tasks.len() / 10
+        };
         self.junit_changes.is_multiple_of(interval)
     }
 
@@ -97,9 +119,20 @@ impl Artifacts {
     /// Is the open file still the one in the folder?
     fn is_there(&self) -> Result<(), String> {
         let path = self.dir.join("events.jsonl");
-        let same =
-            |there: fs::Metadata| self.events.get_ref().metadata().is_ok_and(|own| (own.dev(), own.ino()) == (there.dev(), there.ino()));
-        if fs::metadata(&path).is_ok_and(same) { Ok(()) } else { Err(format!("{} was removed while it was being written", path.display())) }
+        let same = |there: fs::Metadata| {
+            self.events
+                .get_ref()
+                .metadata()
+                .is_ok_and(|own| (own.dev(), own.ino()) == (there.dev(), there.ino()))
+        };
+        if fs::metadata(&path).is_ok_and(same) {
+            Ok(())
+        } else {
+            Err(format!(
+                "{} was removed while it was being written",
+                path.display()
+            ))
+        }
     }
 
     /// Keeps the first reason why something is missing.
@@ -112,7 +145,11 @@ impl Artifacts {
     /// Writes the files about the whole run; returns the path of the artifacts, or why something is missing.
     pub(super) fn finish(&mut self, run: &State) -> Result<PathBuf, String> {
         self.put(of_run(run));
-        let flushed = self.events.flush().map_err(|e| e.to_string()).and_then(|()| self.is_there());
+        let flushed = self
+            .events
+            .flush()
+            .map_err(|e| e.to_string())
+            .and_then(|()| self.is_there());
         match self.failed.take() {
             Some(why) => Err(format!("{}: {why}", self.dir.display())),
             None => flushed.map(|()| self.dir.clone()),
@@ -129,7 +166,13 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         // a device, because a FIFO would block a failing test
         std::os::unix::fs::symlink("/dev/null", dir.path().join("events.jsonl")).expect("linked");
-        let refused = Artifacts::create(dir.path()).err().expect("a device").to_string();
-        assert!(refused.ends_with("events.jsonl is no regular file"), "{refused}");
+        let refused = Artifacts::create(dir.path())
+            .err()
+            .expect("a device")
+            .to_string();
+        assert!(
+            refused.ends_with("events.jsonl is no regular file"),
+            "{refused}"
+        );
     }
 }

@@ -41,7 +41,13 @@ struct Testcase {
 
 /// Does this event change a case's file?
 pub(super) fn changes(event: &Event) -> bool {
-    matches!(event, Event::CaseStarted { .. } | Event::TaskStarted { .. } | Event::TaskFinished { .. } | Event::Judged { .. })
+    matches!(
+        event,
+        Event::CaseStarted { .. }
+            | Event::TaskStarted { .. }
+            | Event::TaskFinished { .. }
+            | Event::Judged { .. }
+    )
 }
 
 /// The file for a case as known at `now`.
@@ -51,15 +57,36 @@ pub(super) fn changes(event: &Event) -> bool {
 pub(super) fn xml(case: &Case, now: Stamp) -> io::Result<Vec<u8>> {
     let took = case.took.unwrap_or_else(|| now.since(case.began));
     if kinder::is_it(case) {
-        let class = if case.of > 1 { one_line(&case.name) } else { kinder::CLASS.to_owned() };
+        let class = if case.of > 1 {
+            one_line(&case.name)
+        } else {
+            kinder::CLASS.to_owned()
+        };
         let testcase = |task: &Task| testcase(task, now, kinder::ending(task));
-        return write(&case.tasks.iter().map(testcase).collect::<Vec<_>>(), &class, took, None);
+        return write(
+            &case.tasks.iter().map(testcase).collect::<Vec<_>>(),
+            &class,
+            took,
+            None,
+        );
     }
-    let mut all: Vec<Testcase> = case.tasks.iter().flat_map(|task| of_task(task, case, now)).collect();
-    all.extend(case.invariants.iter().map(|seen| of_verdict(INVARIANTS, seen, None, case)));
+    let mut all: Vec<Testcase> = case
+        .tasks
+        .iter()
+        .flat_map(|task| of_task(task, case, now))
+        .collect();
+    all.extend(
+        case.invariants
+            .iter()
+            .map(|seen| of_verdict(INVARIANTS, seen, None, case)),
+    );
     if !case.left.is_empty() {
         let text = format!("could not remove: {}", case.left.join("; "));
-        all.push(Testcase { name: "nothing is left".into(), took: Duration::ZERO, ending: Some(("error", text)) });
+        all.push(Testcase {
+            name: "nothing is left".into(),
+            took: Duration::ZERO,
+            ending: Some(("error", text)),
+        });
     }
     let mut times = BTreeMap::new();
     for testcase in &mut all {
@@ -69,7 +96,11 @@ pub(super) fn xml(case: &Case, now: Stamp) -> io::Result<Vec<u8>> {
             testcase.name = format!("{} ({same})", testcase.name);
         }
     }
-    let mut properties = vec![("kubernetes", case.kubernetes.as_str()), ("etcd", &case.etcd), ("image", &case.image)];
+    let mut properties = vec![
+        ("kubernetes", case.kubernetes.as_str()),
+        ("etcd", &case.etcd),
+        ("image", &case.image),
+    ];
     properties.extend(case.repeat().map(|command| ("repeat", command)));
     write(&all, &one_line(&case.name), took, Some(&properties))
 }
@@ -79,8 +110,19 @@ pub(super) fn xml(case: &Case, now: Stamp) -> io::Result<Vec<u8>> {
 /// # Errors
 /// As [`xml`].
 pub(super) fn without_case(exit: u8, took: Duration) -> io::Result<Vec<u8>> {
-    let text = format!("joinder ended with exit code {exit} before its first case started; see its standard error");
-    write(&[Testcase { name: "joinder".into(), took, ending: Some(("error", text)) }], CLASS, took, Some(&[]))
+    let text = format!(
+        "joinder ended with exit code {exit} before its first case started; see its standard error"
+    );
+    write(
+        &[Testcase {
+            name: "joinder".into(),
+            took,
+            ending: Some(("error", text)),
+        }],
+        CLASS,
+        took,
+        Some(&[]),
+    )
 }
 
 fn testcase(task: &Task, now: Stamp, ending: Ending) -> Testcase {
@@ -89,19 +131,36 @@ fn testcase(task: &Task, now: Stamp, ending: Ending) -> Testcase {
         TaskState::Running { began } => now.since(*began),
         TaskState::Ended { took, .. } => *took,
     };
-    Testcase { name: names::task(task.plan.index, &task.plan.name), took, ending }
+    Testcase {
+        name: names::task(task.plan.index, &task.plan.name),
+        took,
+        ending,
+    }
 }
 
 fn of_task(task: &Task, case: &Case, now: Stamp) -> Vec<Testcase> {
-    let known = task.verdicts.iter().find(|seen| seen.judgement.verdict == Verdict::Known);
-    let stopped = matches!(task.state, TaskState::Ended { outcome: Outcome::Stopped, .. });
+    let known = task
+        .verdicts
+        .iter()
+        .find(|seen| seen.judgement.verdict == Verdict::Known);
+    let stopped = matches!(
+        task.state,
+        TaskState::Ended {
+            outcome: Outcome::Stopped,
+            ..
+        }
+    );
     let ending = match (ending(task, case), known) {
         (Some(("failure", _)), Some(known)) if task.forgiven() => Some(known_failure(known)),
         (Some(("failure", text)), None) if task.forgiven() && !stopped => Some(ignored(&text)),
         (ending, _) => ending,
     };
     let own = testcase(task, now, ending);
-    let verdicts: Vec<Testcase> = task.verdicts.iter().map(|seen| of_verdict(&own.name, seen, Some(task), case)).collect();
+    let verdicts: Vec<Testcase> = task
+        .verdicts
+        .iter()
+        .map(|seen| of_verdict(&own.name, seen, Some(task), case))
+        .collect();
     std::iter::once(own).chain(verdicts).collect()
 }
 
@@ -116,17 +175,30 @@ fn ending(task: &Task, case: &Case) -> Ending {
         Outcome::Skipped { reason } => return Some(("skipped", reason.clone())),
         Outcome::Stopped => {
             let broken = case.invariants(Verdict::Fail).next();
-            let why = broken.map(|broken| format!("stopped: {} does not hold", broken.judgement.name));
-            return Some(("failure", why.unwrap_or_else(|| "task was canceled by the user".into())));
+            let why =
+                broken.map(|broken| format!("stopped: {} does not hold", broken.judgement.name));
+            return Some((
+                "failure",
+                why.unwrap_or_else(|| "task was canceled by the user".into()),
+            ));
         }
         Outcome::Failed { reason } => reason.clone(),
         Outcome::NotStarted { reason } => format!("could not start: {reason}"),
         // kinder's text
-        Outcome::TimedOut { limit } => format!("timeout. The task did not complete in less than {} as expected", human(*limit)),
+        Outcome::TimedOut { limit } => format!(
+            "timeout. The task did not complete in less than {} as expected",
+            human(*limit)
+        ),
     };
     let tail: String = task.tail.iter().flat_map(|line| ["\n", line]).collect();
-    let title =
-        if tail.is_empty() { String::new() } else { format!("\n\nlast lines of {}:", names::log(task.plan.index, &task.plan.name)) };
+    let title = if tail.is_empty() {
+        String::new()
+    } else {
+        format!(
+            "\n\nlast lines of {}:",
+            names::log(task.plan.index, &task.plan.name)
+        )
+    };
     Some(("failure", text + &title + &tail))
 }
 
@@ -141,13 +213,20 @@ fn of_verdict(group: &str, seen: &Seen, task: Option<&Task>, case: &Case) -> Tes
         Verdict::Fail if task.is_some_and(Task::forgiven) => Some(ignored(&proof(seen))),
         Verdict::Fail => Some(("failure", proof(seen))),
     };
-    Testcase { name: format!("{group} / {}", one_line(&case.without_cluster(&j.name))), took: Duration::ZERO, ending }
+    Testcase {
+        name: format!("{group} / {}", one_line(&case.without_cluster(&j.name))),
+        took: Duration::ZERO,
+        ending,
+    }
 }
 
 /// What was wanted and seen, and the samples that show it.
 pub(super) fn proof(seen: &Seen) -> String {
     let j = &seen.judgement;
-    std::iter::once(format!("wanted {}; saw {}", j.wanted, j.saw)).chain(seen.lines()).collect::<Vec<_>>().join("\n")
+    std::iter::once(format!("wanted {}; saw {}", j.wanted, j.saw))
+        .chain(seen.lines())
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 fn ignored(text: &str) -> (&'static str, String) {
@@ -156,12 +235,28 @@ fn ignored(text: &str) -> (&'static str, String) {
 
 fn known_failure(seen: &Seen) -> (&'static str, String) {
     let j = &seen.judgement;
-    ("skipped", format!("known to fail: {}: wanted {}; saw {}", j.name, j.wanted, j.saw))
+    (
+        "skipped",
+        format!(
+            "known to fail: {}: wanted {}; saw {}",
+            j.name, j.wanted, j.saw
+        ),
+    )
 }
 
 /// kinder's format has no `properties`, and fewer attributes.
-fn write(all: &[Testcase], class: &str, took: Duration, properties: Option<&[(&str, &str)]>) -> io::Result<Vec<u8>> {
-    let count = |tag: &str| all.iter().filter(|one| one.ending.as_ref().is_some_and(|(own, _)| *own == tag)).count().to_string();
+fn write(
+    all: &[Testcase],
+    class: &str,
+    took: Duration,
+    properties: Option<&[(&str, &str)]>,
+) -> io::Result<Vec<u8>> {
+    let count = |tag: &str| {
+        all.iter()
+            .filter(|one| one.ending.as_ref().is_some_and(|(own, _)| *own == tag))
+            .count()
+            .to_string()
+    };
     let seconds = |took: Duration| format!("{:.3}", took.as_secs_f64());
     let mut attributes = vec![("failures", count("failure"))];
     if properties.is_some() {
@@ -170,26 +265,44 @@ fn write(all: &[Testcase], class: &str, took: Duration, properties: Option<&[(&s
     attributes.extend([("tests", all.len().to_string()), ("time", seconds(took))]);
     let mut writer = Writer::new_with_indent(Vec::new(), b' ', 2);
     writer.write_event(Xml::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
-    let suite = writer.create_element("testsuite").with_attributes(attributes.iter().map(|(name, value)| (*name, value.as_str())));
+    let suite = writer.create_element("testsuite").with_attributes(
+        attributes
+            .iter()
+            .map(|(name, value)| (*name, value.as_str())),
+    );
     suite.write_inner_content(|writer| {
         if let Some(properties @ [_, ..]) = properties {
-            writer.create_element("properties").write_inner_content(|writer| {
-                for (name, value) in properties {
-                    let element = writer.create_element("property").with_attribute(("name", *name));
-                    element.with_attribute(("value", one_line(value).as_str())).write_empty()?;
-                }
-                Ok(())
-            })?;
+            writer
+                .create_element("properties")
+                .write_inner_content(|writer| {
+                    for (name, value) in properties {
+                        let element = writer
+                            .create_element("property")
+                            .with_attribute(("name", *name));
+                        element
+                            .with_attribute(("value", one_line(value).as_str()))
+                            .write_empty()?;
+                    }
+                    Ok(())
+                })?;
         }
         for Testcase { name, took, ending } in all {
-            let attributes = [("classname", class), ("name", name), ("time", &seconds(*took))];
-            let element = writer.create_element("testcase").with_attributes(attributes);
+            let attributes = [
+                ("classname", class),
+                ("name", name),
+                ("time", &seconds(*took)),
+            ];
+            let element = writer
+                .create_element("testcase")
+                .with_attributes(attributes);
             let Some((tag, text)) = ending else {
                 element.write_empty()?;
                 continue;
             };
             element.write_inner_content(|writer| {
-                writer.create_element(*tag).write_text_content(BytesText::new(&plain(text)))?;
+                writer
+                    .create_element(*tag)
+                    .write_text_content(BytesText::new(&plain(text)))?;
                 Ok(())
             })?;
         }
@@ -215,7 +328,9 @@ mod tests {
 
     /// Reads the file back: names and results, and checks that it is well formed and contains only legal characters.
     fn read(text: &str) -> Vec<(String, String)> {
-        let legal = |c: char| c == '\n' || (c >= ' ' && !matches!(c, '\u{7f}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}'));
+        let legal = |c: char| {
+            c == '\n' || (c >= ' ' && !matches!(c, '\u{7f}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}'))
+        };
         assert!(text.chars().all(legal), "{text:?}");
         let mut reader = Reader::from_str(text);
         let mut found: Vec<(String, String)> = Vec::new();
@@ -223,8 +338,13 @@ mod tests {
             match reader.read_event().expect("well formed") {
                 Xml::Start(tag) | Xml::Empty(tag) => match tag.name().as_ref() {
                     "testcase" => {
-                        let name = tag.try_get_attribute("name").expect("attributes").expect("a name");
-                        let name = quick_xml::escape::unescape(&name.value).expect("escaped").into_owned();
+                        let name = tag
+                            .try_get_attribute("name")
+                            .expect("attributes")
+                            .expect("a name");
+                        let name = quick_xml::escape::unescape(&name.value)
+                            .expect("escaped")
+                            .into_owned();
                         found.push((name, "passed".into()));
                     }
                     result @ ("failure" | "error" | "skipped" | "system-out") => {
@@ -256,8 +376,14 @@ mod tests {
         read(&text);
         insta::assert_snapshot!("junit_passing", self::text(&Script::passing()));
         let left = results(&Script::left());
-        assert_eq!(left.last(), Some(&("nothing is left".to_owned(), "error".to_owned())));
-        assert!(results(&Script::stopped()).contains(&("task-02-join".to_owned(), "failure".to_owned())));
+        assert_eq!(
+            left.last(),
+            Some(&("nothing is left".to_owned(), "error".to_owned()))
+        );
+        assert!(
+            results(&Script::stopped())
+                .contains(&("task-02-join".to_owned(), "failure".to_owned()))
+        );
     }
 
     #[test]
@@ -270,7 +396,10 @@ mod tests {
         let text = text(&Script::hostile());
         insta::assert_snapshot!("junit_hostile", text);
         let found = read(&text);
-        assert_eq!(found[0].0, "task-01-a/../b \\u{1b}[2J]]><x>&\\u{0}\\n::set-output name=x::y");
+        assert_eq!(
+            found[0].0,
+            "task-01-a/../b \\u{1b}[2J]]><x>&\\u{0}\\n::set-output name=x::y"
+        );
         assert_eq!(found.len(), 3);
     }
 
@@ -283,13 +412,37 @@ mod tests {
         for told in &whole.entries {
             script.entries.push(told.clone());
             let run = run_of(&script);
-            let Some(case) = run.cases().next() else { continue };
-            let found = read(&String::from_utf8(xml(case, told.at).expect("written")).expect("UTF-8"));
-            let tasks: Vec<&str> = found.iter().map(|(name, _)| name.as_str()).filter(|name| !name.contains(" / ")).collect();
-            assert_eq!(tasks, ["task-01-init", "task-02-join", "task-03-delete"], "after event {}", told.seq);
-            assert!(found.iter().all(|(name, _)| names.iter().any(|(known, _)| known == name)), "{found:?}");
-            let running = case.tasks.iter().filter(|task| matches!(task.state, TaskState::Running { .. })).count();
-            let undone = found.iter().filter(|(name, result)| !name.contains(" / ") && result == "error").count();
+            let Some(case) = run.cases().next() else {
+                continue;
+            };
+            let found =
+                read(&String::from_utf8(xml(case, told.at).expect("written")).expect("UTF-8"));
+            let tasks: Vec<&str> = found
+                .iter()
+                .map(|(name, _)| name.as_str())
+                .filter(|name| !name.contains(" / "))
+                .collect();
+            assert_eq!(
+                tasks,
+                ["task-01-init", "task-02-join", "task-03-delete"],
+                "after event {}",
+                told.seq
+            );
+            assert!(
+                found
+                    .iter()
+                    .all(|(name, _)| names.iter().any(|(known, _)| known == name)),
+                "{found:?}"
+            );
+            let running = case
+                .tasks
+                .iter()
+                .filter(|task| matches!(task.state, TaskState::Running { .. }))
+                .count();
+            let undone = found
+                .iter()
+                .filter(|(name, result)| !name.contains(" / ") && result == "error")
+                .count();
             assert_eq!(undone, running, "what runs is no pass");
         }
     }
@@ -298,12 +451,23 @@ mod tests {
     fn names_hold_nothing_that_another_run_has_otherwise() {
         let names = |cluster: &str| {
             let mut script = Script::passing();
-            let json = serde_json::to_string(&script.entries).expect("json").replace("joinder-control", &format!("{cluster}-control"));
-            script.entries = serde_json::from_str(&json.replace("\"on\":\"joinder\"", &format!("\"on\":\"{cluster}\""))).expect("events");
+            let json = serde_json::to_string(&script.entries)
+                .expect("json")
+                .replace("joinder-control", &format!("{cluster}-control"));
+            script.entries = serde_json::from_str(
+                &json.replace("\"on\":\"joinder\"", &format!("\"on\":\"{cluster}\"")),
+            )
+            .expect("events");
             results(&script)
         };
         let here = names("joinder");
-        assert!(here.contains(&("task-02-join / promotion control-plane-2".into(), "passed".into())), "{here:?}");
+        assert!(
+            here.contains(&(
+                "task-02-join / promotion control-plane-2".into(),
+                "passed".into()
+            )),
+            "{here:?}"
+        );
         assert_eq!(here, names("ci-4711"));
     }
 
@@ -313,12 +477,35 @@ mod tests {
         script.start_case(&[("a", 60), ("b", 60)]);
         script.starts(1, "a");
         script.judges(1, "a", judged("members", Verdict::Fail, "voters 2", &[]));
-        script.ends(1, "a", Outcome::Failed { reason: "exit code 3".into() }, false);
+        script.ends(
+            1,
+            "a",
+            Outcome::Failed {
+                reason: "exit code 3".into(),
+            },
+            false,
+        );
         script.starts(2, "b");
-        script.judges(2, "b", judged("known kubernetes/kubeadm#3317", Verdict::Known, "residue: voter", &[]));
+        script.judges(
+            2,
+            "b",
+            judged(
+                "known kubernetes/kubeadm#3317",
+                Verdict::Known,
+                "residue: voter",
+                &[],
+            ),
+        );
         script.judges(2, "b", judged("members", Verdict::Pass, "x", &[]));
         script.judges(2, "b", judged("members", Verdict::Pass, "y", &[]));
-        script.ends(2, "b", Outcome::Failed { reason: "can only promote".into() }, false);
+        script.ends(
+            2,
+            "b",
+            Outcome::Failed {
+                reason: "can only promote".into(),
+            },
+            false,
+        );
         let pairs = [
             ("task-01-a", "system-out"),
             ("task-01-a / members", "system-out"),
@@ -327,7 +514,10 @@ mod tests {
             ("task-02-b / members", "passed"),
             ("task-02-b / members (2)", "passed"),
         ];
-        assert_eq!(results(&script), pairs.map(|(name, result)| (name.to_owned(), result.to_owned())));
+        assert_eq!(
+            results(&script),
+            pairs.map(|(name, result)| (name.to_owned(), result.to_owned()))
+        );
         assert!(text(&script).contains("kubernetes/kubeadm#3317"));
     }
 
@@ -337,13 +527,23 @@ mod tests {
         script.start_case(&[("dead", 60)]);
         script.starts(1, "dead");
         script.ends(1, "dead", Outcome::Passed, false);
-        script.judges(1, "dead", judged("fault dead", Verdict::Fail, "it could not be undone", &[]));
-        assert!(results(&script).contains(&("task-01-dead / fault dead".to_owned(), "failure".to_owned())), "{:?}", results(&script));
+        script.judges(
+            1,
+            "dead",
+            judged("fault dead", Verdict::Fail, "it could not be undone", &[]),
+        );
+        assert!(
+            results(&script)
+                .contains(&("task-01-dead / fault dead".to_owned(), "failure".to_owned())),
+            "{:?}",
+            results(&script)
+        );
     }
 
     #[test]
     fn a_run_without_a_case_has_a_file_too() {
-        let text = String::from_utf8(without_case(4, Duration::from_secs(1)).expect("written")).expect("UTF-8");
+        let text = String::from_utf8(without_case(4, Duration::from_secs(1)).expect("written"))
+            .expect("UTF-8");
         assert_eq!(read(&text), [("joinder".to_owned(), "error".to_owned())]);
     }
 }

@@ -11,7 +11,8 @@ pub(super) const CLASS: &str = "kinder.test.workflow";
 /// The version of kinder's language.
 const VERSION: u32 = 1;
 /// The text of a task that runs when the file is written.
-pub(super) const STILL_RUNNING: &str = "it was still running when this file was last written: joinder was killed or crashed";
+pub(super) const STILL_RUNNING: &str =
+    "it was still running when this file was last written: joinder was killed or crashed";
 
 /// The element inside a testcase, and its text; `None` if it passed and there is nothing to add.
 pub(super) type Ending = Option<(&'static str, String)>;
@@ -41,7 +42,9 @@ pub(super) fn ending(task: &Task) -> Ending {
     match &task.state {
         TaskState::Waiting => Some(("skipped", "it did not run".into())),
         TaskState::Running { .. } => Some(("failure", STILL_RUNNING.into())),
-        TaskState::Ended { outcome, counts, .. } => ended(outcome, *counts),
+        TaskState::Ended {
+            outcome, counts, ..
+        } => ended(outcome, *counts),
     }
 }
 
@@ -53,7 +56,10 @@ fn ended(outcome: &Outcome, counts: bool) -> Ending {
         // in kinder, an ignored error is simply a pass
         Outcome::Failed { .. } if !counts => None,
         Outcome::Failed { reason } | Outcome::NotStarted { reason } => failure(reason.clone()),
-        Outcome::TimedOut { limit } => failure(format!("timeout. The task did not complete in less than {} as expected", go(*limit))),
+        Outcome::TimedOut { limit } => failure(format!(
+            "timeout. The task did not complete in less than {} as expected",
+            go(*limit)
+        )),
         Outcome::Stopped => failure("task was canceled by the user".into()),
         Outcome::Skipped { reason } => Some(("skipped", reason.clone())),
     }
@@ -68,15 +74,32 @@ pub struct KinderLines {
 impl KinderLines {
     /// The lines for an event, with line ends; usually none.
     pub fn apply(&mut self, event: &Event) -> String {
-        if let Event::CaseStarted { language, tasks, .. } = event {
-            self.tasks = if *language == VERSION { tasks.clone() } else { Vec::new() };
+        if let Event::CaseStarted {
+            language, tasks, ..
+        } = event
+        {
+            self.tasks = if *language == VERSION {
+                tasks.clone()
+            } else {
+                Vec::new()
+            };
         }
         let known = |index: usize| self.tasks.iter().find(|task| task.index == index);
         let lines = match event {
             Event::TaskStarted { index, .. } => known(*index).map(Self::begin),
-            Event::TaskFinished { index, outcome, counts, .. } => known(*index).map(|task| {
-                let begin = if matches!(outcome, Outcome::Skipped { .. }) { Self::begin(task) } else { String::new() };
-                let end = ended(outcome, *counts).map_or_else(|| "completed!".to_owned(), |(_, text)| text);
+            Event::TaskFinished {
+                index,
+                outcome,
+                counts,
+                ..
+            } => known(*index).map(|task| {
+                let begin = if matches!(outcome, Outcome::Skipped { .. }) {
+                    Self::begin(task)
+                } else {
+                    String::new()
+                };
+                let end = ended(outcome, *counts)
+                    .map_or_else(|| "completed!".to_owned(), |(_, text)| text);
                 format!("{begin} {}\n\n", plain(&end))
             }),
             _ => None,
@@ -86,7 +109,11 @@ impl KinderLines {
 
     /// Printed before a task, and all that a dry run prints.
     pub fn begin(task: &TaskPlan) -> String {
-        format!("# {}\n{}\n\n", names::task(task.index, &task.name), plain(&task.what))
+        format!(
+            "# {}\n{}\n\n",
+            names::task(task.index, &task.name),
+            plain(&task.what)
+        )
     }
 }
 
@@ -125,18 +152,55 @@ mod tests {
     #[test]
     fn the_file_has_kinders_shape_and_nothing_else() {
         let mut script = Script::new();
-        script.start_case(&[("pass", 300), ("fail", 300), ("late", 300), ("ignored", 300), ("task-05", 300), ("skipped", 300)]);
+        script.start_case(&[
+            ("pass", 300),
+            ("fail", 300),
+            ("late", 300),
+            ("ignored", 300),
+            ("task-05", 300),
+            ("skipped", 300),
+        ]);
         script.starts(1, "pass");
         script.ends(1, "pass", Outcome::Passed, false);
-        script.ends(2, "fail", Outcome::Failed { reason: "exit status 3".into() }, true);
-        script.ends(3, "late", Outcome::TimedOut { limit: Duration::from_mins(5) }, true);
-        script.ends(4, "ignored", Outcome::Failed { reason: "exit status 4".into() }, false);
+        script.ends(
+            2,
+            "fail",
+            Outcome::Failed {
+                reason: "exit status 3".into(),
+            },
+            true,
+        );
+        script.ends(
+            3,
+            "late",
+            Outcome::TimedOut {
+                limit: Duration::from_mins(5),
+            },
+            true,
+        );
+        script.ends(
+            4,
+            "ignored",
+            Outcome::Failed {
+                reason: "exit status 4".into(),
+            },
+            false,
+        );
         script.ends(5, "task-05", Outcome::Stopped, true);
-        script.ends(6, "skipped", Outcome::Skipped { reason: "skipping because a predecessor task failed".into() }, false);
+        script.ends(
+            6,
+            "skipped",
+            Outcome::Skipped {
+                reason: "skipping because a predecessor task failed".into(),
+            },
+            false,
+        );
         let script = kinders(script);
         let run = run_of(&script);
         let case = run.cases().next().expect("a case");
-        let text = String::from_utf8(super::super::junit::xml(case, script.now()).expect("written")).expect("UTF-8");
+        let text =
+            String::from_utf8(super::super::junit::xml(case, script.now()).expect("written"))
+                .expect("UTF-8");
         insta::assert_snapshot!("kinders_junit", text);
     }
 
@@ -147,11 +211,30 @@ mod tests {
         script.starts(1, "pass");
         script.ends(1, "pass", Outcome::Passed, false);
         script.starts(2, "fail");
-        script.ends(2, "fail", Outcome::Failed { reason: "exit status 3".into() }, true);
-        script.ends(3, "skipped", Outcome::Skipped { reason: "skipping because a predecessor task failed".into() }, false);
+        script.ends(
+            2,
+            "fail",
+            Outcome::Failed {
+                reason: "exit status 3".into(),
+            },
+            true,
+        );
+        script.ends(
+            3,
+            "skipped",
+            Outcome::Skipped {
+                reason: "skipping because a predecessor task failed".into(),
+            },
+            false,
+        );
         let of = |script: &Script| {
             let mut lines = KinderLines::default();
-            script.entries.iter().map(|entry| lines.apply(&entry.event)).collect::<Vec<_>>().concat()
+            script
+                .entries
+                .iter()
+                .map(|entry| lines.apply(&entry.event))
+                .collect::<Vec<_>>()
+                .concat()
         };
         assert_eq!(of(&script), "", "of version 2 kinder says nothing");
         insta::assert_snapshot!("kinders_lines", of(&kinders(script)));
@@ -161,6 +244,9 @@ mod tests {
     fn a_log_begins_with_kinders_header() {
         let run = run_of(&kinders(Script::failing()));
         let case = run.cases().next().expect("a case");
-        insta::assert_snapshot!("kinders_header", super::super::logs::header(&case.tasks[1], true));
+        insta::assert_snapshot!(
+            "kinders_header",
+            super::super::logs::header(&case.tasks[1], true)
+        );
     }
 }

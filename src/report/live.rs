@@ -25,20 +25,28 @@ impl Live {
         if let Ok(style) = ProgressStyle::with_template("{msg}") {
             bar.set_style(style);
         }
-        Self { term: Term::stderr(), all, bar }
+        Self {
+            term: Term::stderr(),
+            all,
+            bar,
+        }
     }
 
     /// The current size; the user may resize the terminal during a run.
     pub(super) fn size(&self) -> Size {
         let (rows, columns) = self.term.size();
-        Size { columns: columns.into(), rows: rows.into() }
+        Size {
+            columns: columns.into(),
+            rows: rows.into(),
+        }
     }
 
     /// Prints permanent lines above the changing ones.
     pub(super) fn say(&self, text: &str) {
         // Not `println`: it pads lines with spaces, which look wrong after resizing and when copied.
         // A write error is ignored: the artifacts contain everything.
-        self.all.suspend(|| drop(std::io::stderr().lock().write_all(text.as_bytes())));
+        self.all
+            .suspend(|| drop(std::io::stderr().lock().write_all(text.as_bytes())));
     }
 
     /// Shows the current state.

@@ -28,7 +28,11 @@ struct Log {
 impl Logs {
     /// Below the run's folder.
     pub(super) fn new(dir: &Path) -> Self {
-        Self { dir: dir.to_owned(), open: BTreeMap::new(), on: BTreeMap::new() }
+        Self {
+            dir: dir.to_owned(),
+            open: BTreeMap::new(),
+            on: BTreeMap::new(),
+        }
     }
 
     /// Writes an event to the logs; `case` already includes it.
@@ -46,7 +50,9 @@ impl Logs {
                     self.begin(task, case)?;
                 }
             }
-            Event::Output { index, node, line, .. } => self.line(*index, node, line)?,
+            Event::Output {
+                index, node, line, ..
+            } => self.line(*index, node, line)?,
             Event::KubeadmStarted { node, argv } => {
                 if let Some(index) = runs(case, argv.get(1).map_or("", String::as_str)) {
                     self.on.insert(node.clone(), index);
@@ -60,7 +66,14 @@ impl Logs {
             }
             Event::TaskFinished { index, .. } => {
                 // kinder's logs end with the command's output
-                if let (Some(Log { mut file, raw: false }), Some(task)) = (self.open.remove(index), find(case, *index)) {
+                if let (
+                    Some(Log {
+                        mut file,
+                        raw: false,
+                    }),
+                    Some(task),
+                ) = (self.open.remove(index), find(case, *index))
+                {
                     file.write_all(end(task).as_bytes())?;
                 }
             }
@@ -83,7 +96,9 @@ impl Logs {
     }
 
     fn line(&mut self, index: usize, node: &str, line: &str) -> io::Result<()> {
-        let Some(Log { file, raw }) = self.open.get_mut(&index) else { return Ok(()) };
+        let Some(Log { file, raw }) = self.open.get_mut(&index) else {
+            return Ok(());
+        };
         if *raw {
             return writeln!(file, "{line}");
         }
@@ -101,12 +116,18 @@ fn find(case: &Case, index: usize) -> Option<&Task> {
 /// The running task that this kubeadm command belongs to: the one that names the command, else the one that started last. Groups are
 /// skipped, because they only wait for their tasks.
 fn runs(case: &Case, command: &str) -> Option<usize> {
-    let groups: Vec<usize> = case.tasks.iter().filter_map(|task| task.plan.group).collect();
+    let groups: Vec<usize> = case
+        .tasks
+        .iter()
+        .filter_map(|task| task.plan.group)
+        .collect();
     case.tasks
         .iter()
         .filter(|task| !groups.contains(&task.plan.index))
         .filter_map(|task| match task.state {
-            TaskState::Running { began } => Some((task.plan.what.contains(command), began, task.plan.index)),
+            TaskState::Running { began } => {
+                Some((task.plan.what.contains(command), began, task.plan.index))
+            }
             TaskState::Waiting | TaskState::Ended { .. } => None,
         })
         .max()
@@ -115,10 +136,22 @@ fn runs(case: &Case, command: &str) -> Option<usize> {
 
 /// The first lines of a log; kinder's own have other gaps, and times in Go's format.
 pub(super) fn header(task: &Task, kinders: bool) -> String {
-    let TaskPlan { index, name, description, what, limit, force, .. } = &task.plan;
+    let TaskPlan {
+        index,
+        name,
+        description,
+        what,
+        limit,
+        force,
+        ..
+    } = &task.plan;
     let rule = "-".repeat(80);
     let description = unless_empty("", &plain(description), "\n");
-    let (above, below, limit) = if kinders { ("", "\n", kinder::go(*limit)) } else { ("\n", "", human(*limit)) };
+    let (above, below, limit) = if kinders {
+        ("", "\n", kinder::go(*limit))
+    } else {
+        ("\n", "", human(*limit))
+    };
     format!(
         "{rule}\n{}\n{description}{above}command : {}\ntimeout : {limit}\nforce   : {force}\n{rule}\n{below}",
         names::task(*index, name),
@@ -130,12 +163,25 @@ fn end(task: &Task) -> String {
     let mut text = "-".repeat(80) + "\n";
     for seen in &task.verdicts {
         let j = &seen.judgement;
-        text += &plain(&format!("{} {}: wanted {}; saw {}\n", verdict(j.verdict).1, j.name, j.wanted, j.saw));
+        text += &plain(&format!(
+            "{} {}: wanted {}; saw {}\n",
+            verdict(j.verdict).1,
+            j.name,
+            j.wanted,
+            j.saw
+        ));
         for sample in seen.lines() {
             text += &plain(&format!("     {sample}\n"));
         }
     }
-    let TaskState::Ended { outcome, counts, took } = &task.state else { return text };
+    let TaskState::Ended {
+        outcome,
+        counts,
+        took,
+    } = &task.state
+    else {
+        return text;
+    };
     let ignored = if *counts { "" } else { ", but ignored" };
     let outcome = match outcome {
         Outcome::Passed if *counts => "done, but an expectation failed".into(),
@@ -146,7 +192,10 @@ fn end(task: &Task) -> String {
         Outcome::Stopped => "stopped".into(),
         Outcome::Skipped { reason } => format!("skipped: {reason}"),
     };
-    text + &plain(&format!("outcome : {outcome}\ntime    : {}\n", human(*took)))
+    text + &plain(&format!(
+        "outcome : {outcome}\ntime    : {}\n",
+        human(*took)
+    ))
 }
 
 #[cfg(test)]
@@ -168,7 +217,10 @@ mod tests {
             .expect("listed")
             .map(|entry| {
                 let path = entry.expect("an entry").path();
-                (path.file_name().expect("a name").display().to_string(), fs::read_to_string(&path).expect("text"))
+                (
+                    path.file_name().expect("a name").display().to_string(),
+                    fs::read_to_string(&path).expect("text"),
+                )
             })
             .collect();
         files.sort();
@@ -179,8 +231,15 @@ mod tests {
     fn a_log_has_kinders_header_the_output_and_the_outcome() {
         let files = written(&Script::failing());
         assert_eq!(
-            files.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(),
-            ["task-01-init-log.txt", "task-02-join-log.txt", "task-03-delete-log.txt"]
+            files
+                .iter()
+                .map(|(name, _)| name.as_str())
+                .collect::<Vec<_>>(),
+            [
+                "task-01-init-log.txt",
+                "task-02-join-log.txt",
+                "task-03-delete-log.txt"
+            ]
         );
         insta::assert_snapshot!("log_join", files[1].1);
     }
@@ -194,16 +253,30 @@ mod tests {
         script.ends(3, "exec in all", Outcome::Passed, false);
         script.kubeadm_line("n", "[etcd] joined");
         let files = written(&script);
-        let lines = |at: usize| files[at].1.lines().filter(|line| line.starts_with("n: ") || *line == "mine").collect::<Vec<_>>().join("|");
+        let lines = |at: usize| {
+            files[at]
+                .1
+                .lines()
+                .filter(|line| line.starts_with("n: ") || *line == "mine")
+                .collect::<Vec<_>>()
+                .join("|")
+        };
         assert_eq!(lines(0), "");
-        assert_eq!(lines(1), "n: $ kubeadm join --config /kind/kubeadm.conf|n: [etcd] joining|n: [etcd] joined");
+        assert_eq!(
+            lines(1),
+            "n: $ kubeadm join --config /kind/kubeadm.conf|n: [etcd] joining|n: [etcd] joined"
+        );
         assert_eq!(lines(2), "mine");
     }
 
     #[test]
     fn output_cannot_command_the_terminal_that_reads_it() {
         let files = written(&Script::hostile());
-        assert_eq!(files.len(), 1, "a task that never ran has no log: {files:?}");
+        assert_eq!(
+            files.len(),
+            1,
+            "a task that never ran has no log: {files:?}"
+        );
         insta::assert_snapshot!("log_hostile", files[0].1);
         assert!(files[0].1.chars().all(|c| c == '\n' || !c.is_control()));
     }

@@ -18,7 +18,9 @@ pub(super) fn markdown(text: &str) -> String {
             '>' => escaped += "&gt;",
             '&' => escaped += "&amp;",
             // `@` and `#` link to users and issues. Spaces at an edge start a code block, or undo the emphasis around the text.
-            _ if c == '@' || c == '#' || (c.is_whitespace() && is_at_edge) => drop(write!(escaped, "&#{};", u32::from(c))),
+            _ if c == '@' || c == '#' || (c.is_whitespace() && is_at_edge) => {
+                drop(write!(escaped, "&#{};", u32::from(c)))
+            }
             _ if is_markup(before, c, after) => escaped.extend(['\\', c]),
             _ => escaped.push(c),
         }
@@ -27,7 +29,10 @@ pub(super) fn markdown(text: &str) -> String {
 }
 
 fn is_markup(before: &str, c: char, after: &str) -> bool {
-    let ends_list_number = || before.bytes().all(|byte| byte.is_ascii_digit()) && (after.is_empty() || after.starts_with(' '));
+    let ends_list_number = || {
+        before.bytes().all(|byte| byte.is_ascii_digit())
+            && (after.is_empty() || after.starts_with(' '))
+    };
     match c {
         '-' | '+' | '=' => before.is_empty(),
         // A bare address becomes a link, in which backslashes are shown.
@@ -45,7 +50,11 @@ pub(super) fn code_span(code: &str) -> String {
     }
 
     // One space on each side is dropped when it is shown.
-    let padding = if code.starts_with(['`', ' ']) || code.ends_with(['`', ' ']) { " " } else { "" };
+    let padding = if code.starts_with(['`', ' ']) || code.ends_with(['`', ' ']) {
+        " "
+    } else {
+        ""
+    };
     let fence = fence(&code, 1);
     format!("{fence}{padding}{code}{padding}{fence}")
 }
@@ -80,7 +89,10 @@ mod tests {
 
     /// The elements of a document, and its text.
     fn parse(document: &str) -> (Vec<String>, String) {
-        let options = Options::ENABLE_TABLES | Options::ENABLE_STRIKETHROUGH | Options::ENABLE_TASKLISTS | Options::ENABLE_MATH;
+        let options = Options::ENABLE_TABLES
+            | Options::ENABLE_STRIKETHROUGH
+            | Options::ENABLE_TASKLISTS
+            | Options::ENABLE_MATH;
         let (mut elements, mut text) = (Vec::new(), String::new());
         for event in Parser::new_ext(document, options) {
             match event {
@@ -96,7 +108,11 @@ mod tests {
     fn assert_literal(template: &str, quoted: &str, expected: &str) {
         let (elements, text) = parse(template);
         let document = template.replace(PLACEHOLDER, quoted);
-        assert_eq!(parse(&document), (elements, text.replace(PLACEHOLDER, expected)), "{document}");
+        assert_eq!(
+            parse(&document),
+            (elements, text.replace(PLACEHOLDER, expected)),
+            "{document}"
+        );
     }
 
     #[test]
@@ -104,11 +120,19 @@ mod tests {
         check_texts(2_000, |text| {
             let (quoted, expected) = (markdown(text), plain(text));
             assert_literal(TABLE, &quoted, &expected);
-            assert!(!quoted.replace("\\://", "").contains("://") && !quoted.contains("www."), "GitHub finds a link in {quoted}");
+            assert!(
+                !quoted.replace("\\://", "").contains("://") && !quoted.contains("www."),
+                "GitHub finds a link in {quoted}"
+            );
 
             // an empty element is no element
             if !expected.is_empty() && expected != "\n" {
-                for template in ["PLACEHOLDER\n\nend", "- PLACEHOLDER\n- end", "- **PLACEHOLDER** end", "#### PLACEHOLDER\nend"] {
+                for template in [
+                    "PLACEHOLDER\n\nend",
+                    "- PLACEHOLDER\n- end",
+                    "- **PLACEHOLDER** end",
+                    "#### PLACEHOLDER\nend",
+                ] {
                     assert_literal(template, &quoted, &expected);
                 }
             }
@@ -122,7 +146,10 @@ mod tests {
             assert_literal(TABLE, &code_cell(code), &one_line(code));
 
             let (elements, text) = parse(&format!("{}end", code_block(code)));
-            assert_eq!((elements, text), (parse("```\nx\n```\nend").0, format!("{}\nend", plain(code))));
+            assert_eq!(
+                (elements, text),
+                (parse("```\nx\n```\nend").0, format!("{}\nend", plain(code)))
+            );
         });
     }
 }

@@ -111,7 +111,11 @@ pub(super) fn mode(around: &Around, verbose: bool) -> Mode {
     } else {
         View::Plain
     };
-    Mode { view, colour: able && !around.no_color, reader: around.reader }
+    Mode {
+        view,
+        colour: able && !around.no_color,
+        reader: around.reader,
+    }
 }
 
 #[cfg(test)]
@@ -120,7 +124,11 @@ mod tests {
 
     #[test]
     fn changing_lines_are_for_people_at_a_terminal() {
-        let terminal = Around { terminal: true, term: Some("xterm".into()), ..Around::default() };
+        let terminal = Around {
+            terminal: true,
+            term: Some("xterm".into()),
+            ..Around::default()
+        };
         let with = |change: fn(&mut Around)| {
             let mut around = terminal.clone();
             change(&mut around);
@@ -128,17 +136,73 @@ mod tests {
         };
         for (around, verbose, view, colour, reader) in [
             (with(|_| {}), false, View::Live, true, Reader::People),
-            (with(|a| a.term = None), false, View::Live, true, Reader::People),
-            (with(|a| a.no_color = true), false, View::Live, false, Reader::People),
-            (with(|a| a.term = Some("dumb".into())), false, View::Plain, false, Reader::People),
-            (with(|a| a.terminal = false), false, View::Plain, false, Reader::People),
-            (with(|a| a.in_ci = true), false, View::Plain, true, Reader::People),
-            (with(|a| a.reader = Reader::GitHub), false, View::Plain, true, Reader::GitHub),
-            (with(|a| a.reader = Reader::GitLab), false, View::Plain, true, Reader::GitLab),
+            (
+                with(|a| a.term = None),
+                false,
+                View::Live,
+                true,
+                Reader::People,
+            ),
+            (
+                with(|a| a.no_color = true),
+                false,
+                View::Live,
+                false,
+                Reader::People,
+            ),
+            (
+                with(|a| a.term = Some("dumb".into())),
+                false,
+                View::Plain,
+                false,
+                Reader::People,
+            ),
+            (
+                with(|a| a.terminal = false),
+                false,
+                View::Plain,
+                false,
+                Reader::People,
+            ),
+            (
+                with(|a| a.in_ci = true),
+                false,
+                View::Plain,
+                true,
+                Reader::People,
+            ),
+            (
+                with(|a| a.reader = Reader::GitHub),
+                false,
+                View::Plain,
+                true,
+                Reader::GitHub,
+            ),
+            (
+                with(|a| a.reader = Reader::GitLab),
+                false,
+                View::Plain,
+                true,
+                Reader::GitLab,
+            ),
             (with(|_| {}), true, View::Verbose, true, Reader::People),
-            (Around::default(), true, View::Verbose, false, Reader::People),
+            (
+                Around::default(),
+                true,
+                View::Verbose,
+                false,
+                Reader::People,
+            ),
         ] {
-            assert_eq!(mode(&around, verbose), Mode { view, colour, reader }, "{around:?} {verbose:?}");
+            assert_eq!(
+                mode(&around, verbose),
+                Mode {
+                    view,
+                    colour,
+                    reader
+                },
+                "{around:?} {verbose:?}"
+            );
         }
     }
 }

@@ -11,7 +11,11 @@ const KINDERS: usize = 200;
 pub(super) fn task(index: usize, name: &str) -> String {
     let number = format!("task-{index:02}");
     // in kinder's language, a task without a name is called by its number
-    if name == number { number } else { format!("{number}-{}", one_line(name)) }
+    if name == number {
+        number
+    } else {
+        format!("{number}-{}", one_line(name))
+    }
 }
 
 /// The log of a task in kinder's language: its name, changed only where a file name requires it.
@@ -30,13 +34,23 @@ pub(super) fn log(index: usize, name: &str) -> String {
 fn safe(name: &str) -> String {
     let mut safe = String::new();
     for c in name.chars() {
-        let c = if c.is_ascii_alphanumeric() || "._".contains(c) { c } else { '-' };
+        let c = if c.is_ascii_alphanumeric() || "._".contains(c) {
+            c
+        } else {
+            '-'
+        };
         if safe.len() < KEPT && !(c == '-' && safe.ends_with('-')) {
             safe.push(c);
         }
     }
-    let safe = safe.trim_start_matches(['.', '-']).trim_end_matches(['.', '-']);
-    if safe.is_empty() { "unnamed".into() } else { safe.into() }
+    let safe = safe
+        .trim_start_matches(['.', '-'])
+        .trim_end_matches(['.', '-']);
+    if safe.is_empty() {
+        "unnamed".into()
+    } else {
+        safe.into()
+    }
 }
 
 #[cfg(test)]

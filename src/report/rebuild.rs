@@ -69,7 +69,9 @@ pub fn rebuild(dir: &Path) -> Result<Rebuilt, RebuildError> {
     let write = |files: Vec<Drawn>| {
         files.into_iter().try_for_each(|(name, bytes)| {
             let path = dir.join(name);
-            bytes.and_then(|bytes| write_atomic(&path, &bytes, 0o644)).map_err(|e| RebuildError::Write(path, e))
+            bytes
+                .and_then(|bytes| write_atomic(&path, &bytes, 0o644))
+                .map_err(|e| RebuildError::Write(path, e))
         })
     };
     let doubts = events(dir, |told| {
@@ -117,7 +119,14 @@ pub struct Doubts {
 impl Doubts {
     /// The problems as text, for a run that has ended or not.
     pub(super) fn words(&self, ended: bool) -> Vec<String> {
-        let Self { unknown, damaged, torn, missing, astray, .. } = *self;
+        let Self {
+            unknown,
+            damaged,
+            torn,
+            missing,
+            astray,
+            ..
+        } = *self;
         // skipped events also leave gaps in the numbers
         let missing = missing.saturating_sub(unknown + damaged);
         let count = |n: usize, one: &str, more: &str, what: &str| match n {
@@ -126,11 +135,31 @@ impl Doubts {
             _ => Some(format!("{n} events {more} {what}")),
         };
         let words = [
-            count(unknown, "is of a kind", "are of kinds", "that this version does not know; skipped"),
-            count(damaged, "is", "are", &format!("damaged; skipped ({})", self.first_damage.as_deref().unwrap_or_default())),
+            count(
+                unknown,
+                "is of a kind",
+                "are of kinds",
+                "that this version does not know; skipped",
+            ),
+            count(
+                damaged,
+                "is",
+                "are",
+                &format!(
+                    "damaged; skipped ({})",
+                    self.first_damage.as_deref().unwrap_or_default()
+                ),
+            ),
             count(missing, "is", "are", "missing; the report is incomplete"),
-            count(astray, "is", "are", "repeated or out of order; the report may be wrong"),
-            torn.then(|| "the last line is incomplete: the run was killed, or is still going".into()),
+            count(
+                astray,
+                "is",
+                "are",
+                "repeated or out of order; the report may be wrong",
+            ),
+            torn.then(|| {
+                "the last line is incomplete: the run was killed, or is still going".into()
+            }),
             (!ended).then(|| "the run has no end: it was killed, or is still going".into()),
         ];
         words.into_iter().flatten().collect()
@@ -148,11 +177,18 @@ pub fn events(dir: &Path, mut apply: impl FnMut(&Entry)) -> Result<Doubts, Rebui
 /// The record in a run's folder. It may have been compressed since.
 pub fn events_file(dir: &Path) -> PathBuf {
     let [plain, compressed] = ["events.jsonl", "events.jsonl.gz"].map(|name| dir.join(name));
-    if !plain.exists() && compressed.exists() { compressed } else { plain }
+    if !plain.exists() && compressed.exists() {
+        compressed
+    } else {
+        plain
+    }
 }
 
 /// The same with the secrets that joinder 0.2.0 has recorded. Not for output.
-pub(super) fn unmasked_events(dir: &Path, mut apply: impl FnMut(Entry)) -> Result<Doubts, RebuildError> {
+pub(super) fn unmasked_events(
+    dir: &Path,
+    mut apply: impl FnMut(Entry),
+) -> Result<Doubts, RebuildError> {
     let path = events_file(dir);
     let failed = |e| RebuildError::Read(path.clone(), e);
     let mut reader = input::open(&path).map_err(failed)?;
@@ -166,19 +202,29 @@ pub(super) fn unmasked_events(dir: &Path, mut apply: impl FnMut(Entry)) -> Resul
             && let Ok(head) = serde_json::from_slice::<Head>(&bytes)
             && !(OLDEST_FORMAT..=FORMAT).contains(&head.format)
         {
-            return Err(RebuildError::Format(path, head.format, head.joinder.map(|version| format!(" ({version})")).unwrap_or_default()));
+            return Err(RebuildError::Format(
+                path,
+                head.format,
+                head.joinder
+                    .map(|version| format!(" ({version})"))
+                    .unwrap_or_default(),
+            ));
         }
         match serde_json::from_slice::<Entry>(&bytes) {
             Ok(told) => {
                 last = Some(told.at);
                 if told.seq > highest {
-                    missing = missing.saturating_add(usize::try_from(told.seq - highest - 1).unwrap_or(usize::MAX));
+                    missing = missing.saturating_add(
+                        usize::try_from(told.seq - highest - 1).unwrap_or(usize::MAX),
+                    );
                     highest = told.seq;
                 } else {
                     astray += 1;
                 }
                 if let Event::CaseStarted { folder, .. } = &told.event
-                    && !Path::new(folder).components().all(|part| matches!(part, Component::Normal(_)))
+                    && !Path::new(folder)
+                        .components()
+                        .all(|part| matches!(part, Component::Normal(_)))
                 {
                     return Err(RebuildError::Folder(path, folder.clone()));
                 }
@@ -190,7 +236,9 @@ pub(super) fn unmasked_events(dir: &Path, mut apply: impl FnMut(Entry)) -> Resul
             Err(e) if e.to_string().starts_with("unknown variant") => unknown += 1,
             Err(e) => {
                 damaged += 1;
-                first_damage.get_or_insert_with(|| format!("line {line_number}: {}", describe_error(&bytes, &e)));
+                first_damage.get_or_insert_with(|| {
+                    format!("line {line_number}: {}", describe_error(&bytes, &e))
+                });
             }
         }
     }
@@ -204,7 +252,15 @@ pub(super) fn unmasked_events(dir: &Path, mut apply: impl FnMut(Entry)) -> Resul
         };
         return Err(RebuildError::Empty(path, cause));
     };
-    Ok(Doubts { last, unknown, damaged, first_damage, torn, missing, astray })
+    Ok(Doubts {
+        last,
+        unknown,
+        damaged,
+        first_damage,
+        torn,
+        missing,
+        astray,
+    })
 }
 
 #[cfg(test)]
@@ -215,7 +271,11 @@ mod tests {
     use super::*;
 
     fn lines(script: &Script) -> Vec<String> {
-        script.entries.iter().map(|told| serde_json::to_string(told).expect("json")).collect()
+        script
+            .entries
+            .iter()
+            .map(|told| serde_json::to_string(told).expect("json"))
+            .collect()
     }
 
     /// A run's folder with these events, and the result of rebuilding it.
@@ -227,7 +287,13 @@ mod tests {
     }
 
     fn names(dir: &Path) -> Vec<String> {
-        let entries = fs::read_dir(dir).expect("listed").map(|entry| entry.expect("an entry").file_name().to_string_lossy().into_owned());
+        let entries = fs::read_dir(dir).expect("listed").map(|entry| {
+            entry
+                .expect("an entry")
+                .file_name()
+                .to_string_lossy()
+                .into_owned()
+        });
         let mut names: Vec<String> = entries.collect();
         names.sort();
         names
@@ -237,13 +303,40 @@ mod tests {
     fn all_of_a_run_is_made_from_its_events() {
         let (dir, rebuilt) = of(&(lines(&Script::failing()).join("\n") + "\n"));
         let rebuilt = rebuilt.expect("made");
-        assert_eq!(names(dir.path()), ["events.jsonl", "junit_runner.xml", "report.html", "trace.json"]);
-        assert_eq!((rebuilt.page, rebuilt.doubts.len()), (dir.path().join("report.html"), 0));
-        assert!(rebuilt.summary.contains("exit code 100"), "{}", rebuilt.summary);
+        assert_eq!(
+            names(dir.path()),
+            [
+                "events.jsonl",
+                "junit_runner.xml",
+                "report.html",
+                "trace.json"
+            ]
+        );
+        assert_eq!(
+            (rebuilt.page, rebuilt.doubts.len()),
+            (dir.path().join("report.html"), 0)
+        );
+        assert!(
+            rebuilt.summary.contains("exit code 100"),
+            "{}",
+            rebuilt.summary
+        );
         let (dir, rebuilt) = of(&lines(&Script::matrix()).join("\n"));
         assert_eq!(rebuilt.expect("made").page, dir.path().join("index.html"));
-        assert_eq!(names(dir.path()), ["01-case", "02-case", "03-case", "events.jsonl", "index.html"]);
-        assert_eq!(names(&dir.path().join("02-case")), ["junit_runner.xml", "report.html", "trace.json"]);
+        assert_eq!(
+            names(dir.path()),
+            [
+                "01-case",
+                "02-case",
+                "03-case",
+                "events.jsonl",
+                "index.html"
+            ]
+        );
+        assert_eq!(
+            names(&dir.path().join("02-case")),
+            ["junit_runner.xml", "report.html", "trace.json"]
+        );
     }
 
     #[test]
@@ -251,17 +344,42 @@ mod tests {
         let whole = lines(&Script::passing()).join("\n") + "\n";
         for cut in (0..whole.len()).step_by(97) {
             let (dir, rebuilt) = of(&whole[..cut]);
-            let case = whole[..cut].lines().any(|line| line.contains("case-started") && line.ends_with('}'));
+            let case = whole[..cut]
+                .lines()
+                .any(|line| line.contains("case-started") && line.ends_with('}'));
             match rebuilt {
                 Ok(rebuilt) => {
-                    assert!(dir.path().join("report.html").is_file() && case, "cut at {cut}");
-                    assert!(rebuilt.doubts.iter().any(|doubt| doubt.contains("has no end")), "cut at {cut}: {:?}", rebuilt.doubts);
-                    let torn =
-                        !whole[..cut].ends_with('\n') && serde_json::from_str::<Entry>(whole[..cut].lines().last().expect("one")).is_err();
-                    assert_eq!(rebuilt.doubts.iter().any(|doubt| doubt.contains("last line")), torn, "cut at {cut}");
+                    assert!(
+                        dir.path().join("report.html").is_file() && case,
+                        "cut at {cut}"
+                    );
+                    assert!(
+                        rebuilt
+                            .doubts
+                            .iter()
+                            .any(|doubt| doubt.contains("has no end")),
+                        "cut at {cut}: {:?}",
+                        rebuilt.doubts
+                    );
+                    let torn = !whole[..cut].ends_with('\n')
+                        && serde_json::from_str::<Entry>(whole[..cut].lines().last().expect("one"))
+                            .is_err();
+                    assert_eq!(
+                        rebuilt
+                            .doubts
+                            .iter()
+                            .any(|doubt| doubt.contains("last line")),
+                        torn,
+                        "cut at {cut}"
+                    );
                 }
-                Err(RebuildError::Empty { .. }) => assert!(cut < whole.find('\n').expect("a line"), "cut at {cut}"),
-                Err(e) => assert!(matches!(e, RebuildError::NoCase { .. }) && !case, "cut at {cut}: {e}"),
+                Err(RebuildError::Empty { .. }) => {
+                    assert!(cut < whole.find('\n').expect("a line"), "cut at {cut}")
+                }
+                Err(e) => assert!(
+                    matches!(e, RebuildError::NoCase { .. }) && !case,
+                    "cut at {cut}: {e}"
+                ),
             }
         }
     }
@@ -269,7 +387,8 @@ mod tests {
     #[test]
     fn what_is_new_or_damaged_is_left_out_and_counted() {
         let mut all = lines(&Script::passing());
-        let new = r#"{"seq":5,"mono_ns":1,"wall":"2026-12-01T15:03:21Z","type":"teleported","node":"x"}"#;
+        let new =
+            r#"{"seq":5,"mono_ns":1,"wall":"2026-12-01T15:03:21Z","type":"teleported","node":"x"}"#;
         all.insert(4, new.into());
         all.insert(7, new.into());
         all.insert(9, "\0\0not json".into());
@@ -281,9 +400,15 @@ mod tests {
         let (dir, rebuilt) = of(&all.join("\n"));
         let doubts = rebuilt.expect("made").doubts;
         assert_eq!(doubts.len(), 3, "{doubts:?}");
-        assert!(doubts[0].starts_with("2 events are of kinds that this version does not know"), "{doubts:?}");
+        assert!(
+            doubts[0].starts_with("2 events are of kinds that this version does not know"),
+            "{doubts:?}"
+        );
         assert!(doubts[1].starts_with("2 events are damaged"), "{doubts:?}");
-        assert!(doubts[2].starts_with("1 event is repeated or out of order"), "{doubts:?}");
+        assert!(
+            doubts[2].starts_with("1 event is repeated or out of order"),
+            "{doubts:?}"
+        );
         assert!(dir.path().join("report.html").is_file());
     }
 
@@ -292,26 +417,46 @@ mod tests {
         let all = lines(&Script::passing());
         let doubts = |all: Vec<String>| of(&(all.join("\n") + "\n")).1.expect("made").doubts;
         assert_eq!(doubts(all.clone()), [""; 0]);
-        assert_eq!(doubts(all.iter().map(|line| format!("{line}\n")).collect()), [""; 0], "blank lines");
+        assert_eq!(
+            doubts(all.iter().map(|line| format!("{line}\n")).collect()),
+            [""; 0],
+            "blank lines"
+        );
         let lost = [&all[..4], &all[6..]].concat();
-        assert_eq!(doubts(lost), ["2 events are missing; the report is incomplete"]);
+        assert_eq!(
+            doubts(lost),
+            ["2 events are missing; the report is incomplete"]
+        );
         let doubled = [&all[..5], &all[4..]].concat();
-        assert_eq!(doubts(doubled), ["1 event is repeated or out of order; the report may be wrong"]);
+        assert_eq!(
+            doubts(doubled),
+            ["1 event is repeated or out of order; the report may be wrong"]
+        );
     }
 
     #[test]
     fn another_format_is_refused_with_its_number() {
-        let text = lines(&Script::passing()).join("\n").replace(&format!("\"format\":{FORMAT}"), "\"format\":99,\"later\":true");
+        let text = lines(&Script::passing()).join("\n").replace(
+            &format!("\"format\":{FORMAT}"),
+            "\"format\":99,\"later\":true",
+        );
         let (dir, rebuilt) = of(&text);
         let error = rebuilt.expect_err("refused").to_string();
-        assert!(error.contains("has format 99") && error.contains("(0.1.0)"), "{error}");
+        assert!(
+            error.contains("has format 99") && error.contains("(0.1.0)"),
+            "{error}"
+        );
         assert_eq!(names(dir.path()), ["events.jsonl"], "nothing is written");
     }
 
     #[test]
     fn a_fifo_in_place_of_the_events_is_refused_and_not_waited_for() {
         let dir = tempfile::tempdir().expect("a folder");
-        nix::unistd::mkfifo(&dir.path().join("events.jsonl"), nix::sys::stat::Mode::S_IRWXU).expect("made");
+        nix::unistd::mkfifo(
+            &dir.path().join("events.jsonl"),
+            nix::sys::stat::Mode::S_IRWXU,
+        )
+        .expect("made");
         let error = rebuild(dir.path()).expect_err("refused").to_string();
         assert!(error.contains("events.jsonl is no regular file"), "{error}");
     }
@@ -319,19 +464,33 @@ mod tests {
     #[test]
     fn no_case_is_written_outside_of_its_run() {
         for folder in ["../elsewhere", "/tmp/elsewhere", "a/../../b"] {
-            let text = lines(&Script::passing()).join("\n").replace("\"folder\":\"\"", &format!("\"folder\":\"{folder}\""));
+            let text = lines(&Script::passing())
+                .join("\n")
+                .replace("\"folder\":\"\"", &format!("\"folder\":\"{folder}\""));
             let (dir, rebuilt) = of(&text);
-            assert!(matches!(rebuilt, Err(RebuildError::Folder { .. })), "{folder}");
+            assert!(
+                matches!(rebuilt, Err(RebuildError::Folder { .. })),
+                "{folder}"
+            );
             assert_eq!(names(dir.path()), ["events.jsonl"]);
         }
-        assert!(matches!(rebuild(Path::new("/no/such/folder")), Err(RebuildError::Read { .. })));
+        assert!(matches!(
+            rebuild(Path::new("/no/such/folder")),
+            Err(RebuildError::Read { .. })
+        ));
     }
 
     #[test]
     fn the_pages_of_a_case_do_not_wait_for_those_of_later_ones() {
-        let (dir, rebuilt) = of(&lines(&Script::matrix()).join("\n").replace("03-case", "../03-case"));
+        let (dir, rebuilt) = of(&lines(&Script::matrix())
+            .join("\n")
+            .replace("03-case", "../03-case"));
         assert!(matches!(rebuilt, Err(RebuildError::Folder { .. })));
-        assert_eq!(names(dir.path()), ["01-case", "02-case", "events.jsonl"], "a thousand rounds do not fit into memory");
+        assert_eq!(
+            names(dir.path()),
+            ["01-case", "02-case", "events.jsonl"],
+            "a thousand rounds do not fit into memory"
+        );
     }
 
     #[test]
@@ -342,11 +501,16 @@ mod tests {
         assert!(recorded.contains(task));
 
         crate::sys::arbitrary::check_texts(50, |text| {
-            let written = recorded.replace(task, &format!(r#""name":{}"#, serde_json::Value::from(text)));
+            let written = recorded.replace(
+                task,
+                &format!(r#""name":{}"#, serde_json::Value::from(text)),
+            );
             fs::write(dir.path().join("events.jsonl"), &written).expect("written");
 
             let mut read = String::new();
-            let doubts = unmasked_events(dir.path(), |entry| read += &(serde_json::to_string(&entry).expect("JSON") + "\n"));
+            let doubts = unmasked_events(dir.path(), |entry| {
+                read += &(serde_json::to_string(&entry).expect("JSON") + "\n")
+            });
             assert_eq!(doubts.expect("read").words(true), [""; 0]);
             assert_eq!(read, written);
         });

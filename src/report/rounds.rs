@@ -76,32 +76,50 @@ pub(super) fn lines(run: &State) -> Vec<String> {
     let mut index_by_name_and_file: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
 
     for case in run.done.iter().filter(|case| case.rounds > 1) {
-        let index = *index_by_name_and_file.entry(case.base()).or_default().entry(&case.file).or_insert(tallies.len());
+        let index = *index_by_name_and_file
+            .entry(case.base())
+            .or_default()
+            .entry(&case.file)
+            .or_insert(tallies.len());
         if index == tallies.len() {
             tallies.push((case, Tally::default()));
         }
         if let Some(outcome) = Outcome::of(case) {
-            tallies[index].1.add(outcome, case.works.get(&Work::Joins).copied());
+            tallies[index]
+                .1
+                .add(outcome, case.works.get(&Work::Joins).copied());
         }
     }
 
-    let lines = tallies.iter().map(|(case, tally)| match index_by_name_and_file[case.base()].len() {
-        1 => line(case.base(), tally),
-        _ => line(&format!("{} ({})", case.base(), case.file), tally),
-    });
+    let lines =
+        tallies.iter().map(
+            |(case, tally)| match index_by_name_and_file[case.base()].len() {
+                1 => line(case.base(), tally),
+                _ => line(&format!("{} ({})", case.base(), case.file), tally),
+            },
+        );
     lines.collect()
 }
 
 fn line(name: &str, tally: &Tally) -> String {
     let rate = tally.failure_rate();
     let mut parts = vec![match rate {
-        Some(_) => format!("{name}: {} of {} rounds passed", tally.passed, tally.conclusive()),
+        Some(_) => format!(
+            "{name}: {} of {} rounds passed",
+            tally.passed,
+            tally.conclusive()
+        ),
         None => format!("{name}: all rounds were inconclusive"),
     }];
     if tally.inconclusive > 0 {
         parts.push(format!("{} inconclusive", tally.inconclusive));
     }
-    parts.extend(rate.map(|most| format!("failure rate at most {most} ({:.0} % confidence)", SURE * 100.0)));
+    parts.extend(rate.map(|most| {
+        format!(
+            "failure rate at most {most} ({:.0} % confidence)",
+            SURE * 100.0
+        )
+    }));
     if let (Some(half), Some(most)) = (tally.joins(0.5), tally.joins(0.95)) {
         parts.push(format!("joins p50 {half}, p95 {most}"));
     }
@@ -117,7 +135,11 @@ fn bound(n: usize, failures: usize) -> f64 {
     let (mut low, mut high) = (0.0, 1.0);
     for _ in 0..60 {
         let middle = f64::midpoint(low, high);
-        if at_most(n, failures, middle) > 1.0 - SURE { low = middle } else { high = middle }
+        if at_most(n, failures, middle) > 1.0 - SURE {
+            low = middle
+        } else {
+            high = middle
+        }
     }
     high
 }
@@ -160,10 +182,19 @@ mod tests {
     #[test]
     fn bounds_are_those_of_the_tables() {
         // Clopper and Pearson's, one-sided 95 %: https://en.wikipedia.org/wiki/Rule_of_three_(statistics) for k = 0
-        for (n, failures, wanted) in
-            [(10, 0, 0.2589), (20, 0, 0.1391), (299, 0, 0.00997), (300, 0, 0.00994), (10, 1, 0.3942), (20, 2, 0.2826)]
-        {
-            assert!((bound(n, failures) - wanted).abs() < 0.0002, "{failures} of {n}: {}", bound(n, failures));
+        for (n, failures, wanted) in [
+            (10, 0, 0.2589),
+            (20, 0, 0.1391),
+            (299, 0, 0.00997),
+            (300, 0, 0.00994),
+            (10, 1, 0.3942),
+            (20, 2, 0.2826),
+        ] {
+            assert!(
+                (bound(n, failures) - wanted).abs() < 0.0002,
+                "{failures} of {n}: {}",
+                bound(n, failures)
+            );
         }
         assert!((bound(3, 3) - 1.0).abs() < f64::EPSILON);
         assert!(bound(5_000, 40) < 0.011);

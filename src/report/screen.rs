@@ -14,7 +14,10 @@ use super::mode::{Around, View, harmless, harmless_json, mode};
 use super::tone::painted;
 
 /// Without a terminal, the full width is used.
-const WIDE: Size = Size { columns: 140, rows: 200 };
+const WIDE: Size = Size {
+    columns: 140,
+    rows: 200,
+};
 
 /// Where the state is shown.
 pub struct Screen {
@@ -39,7 +42,10 @@ impl Screen {
             View::Live if !once && out => Way::Live(Live::new()),
             _ => Way::Blocks(None),
         };
-        Self { way, colour: mode.colour && out }
+        Self {
+            way,
+            colour: mode.colour && out,
+        }
     }
 
     /// Shows the state if it has changed.
@@ -57,7 +63,10 @@ impl Screen {
                 let essence = board.essence();
                 if last.as_ref() != Some(&essence) {
                     let gap = if last.is_some() { "\n" } else { "" };
-                    write(&format!("{gap}{}\n", harmless(&painted(&board.lines(WIDE), self.colour))))?;
+                    write(&format!(
+                        "{gap}{}\n",
+                        harmless(&painted(&board.lines(WIDE), self.colour))
+                    ))?;
                     *last = Some(essence);
                 }
             }
@@ -80,7 +89,10 @@ pub async fn reader_gone() {
 
 async fn gone(out: impl AsFd) {
     // only used to detect that; output is written elsewhere, and may block
-    if let Ok(out) = out.as_fd().try_clone_to_owned().and_then(Sender::from_owned_fd_unchecked)
+    if let Ok(out) = out
+        .as_fd()
+        .try_clone_to_owned()
+        .and_then(Sender::from_owned_fd_unchecked)
         && out.ready(Interest::ERROR).await.is_ok_and(Ready::is_error)
     {
         return;

@@ -4,7 +4,8 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use crate::event::{
-    CasePlan, Entry, EtcdSample, Event, FORMAT, INVARIANTS, Judgement, Member, MemberId, Moment, Outcome, State, TaskPlan, Verdict, Work,
+    CasePlan, Entry, EtcdSample, Event, FORMAT, INVARIANTS, Judgement, Member, MemberId, Moment,
+    Outcome, State, TaskPlan, Verdict, Work,
 };
 use crate::sys::clock::Stamp;
 
@@ -25,13 +26,28 @@ pub(super) fn run_of(script: &Script) -> State {
 
 /// The time `ms` after the start of a script.
 pub(super) fn stamp(ms: u64) -> Stamp {
-    let wall = jiff::Timestamp::from_millisecond(1_790_000_000_000 + i64::try_from(ms).expect("small")).expect("a time");
-    Stamp { mono: 1_000_000_000 + ms * 1_000_000, wall }
+    let wall =
+        jiff::Timestamp::from_millisecond(1_790_000_000_000 + i64::try_from(ms).expect("small"))
+            .expect("a time");
+    Stamp {
+        mono: 1_000_000_000 + ms * 1_000_000,
+        wall,
+    }
 }
 
 pub(super) fn judged(name: &str, verdict: Verdict, saw: &str, evidence: &[u64]) -> Judgement {
-    let wanted = if name == "members" { "voters 3, learners 0" } else { "from announced to voter, at most 30.0s" };
-    Judgement { name: name.into(), verdict, wanted: wanted.into(), saw: saw.into(), evidence: evidence.to_vec() }
+    let wanted = if name == "members" {
+        "voters 3, learners 0"
+    } else {
+        "from announced to voter, at most 30.0s"
+    };
+    Judgement {
+        name: name.into(),
+        verdict,
+        wanted: wanted.into(),
+        saw: saw.into(),
+        evidence: evidence.to_vec(),
+    }
 }
 
 pub(super) fn name(number: u64) -> String {
@@ -40,7 +56,10 @@ pub(super) fn name(number: u64) -> String {
 
 impl Script {
     pub(super) fn new() -> Self {
-        let mut script = Self { entries: Vec::new(), ms: 0 };
+        let mut script = Self {
+            entries: Vec::new(),
+            ms: 0,
+        };
         script.publish(Event::RunStarted {
             format: FORMAT,
             run: "k3v9x2ab".into(),
@@ -56,7 +75,11 @@ impl Script {
     }
 
     pub(super) fn publish(&mut self, event: Event) -> Entry {
-        let entry = Entry { seq: self.entries.len() as u64 + 1, at: self.now(), event };
+        let entry = Entry {
+            seq: self.entries.len() as u64 + 1,
+            at: self.now(),
+            event,
+        };
         self.ms += 100;
         self.entries.push(entry.clone());
         entry
@@ -67,13 +90,27 @@ impl Script {
         self.case((1, 1), "parallel", &[], tasks)
     }
 
-    pub(super) fn case(&mut self, (index, of): (usize, usize), case: &str, choice: &[(&str, &str)], tasks: &[(&str, u64)]) -> Entry {
+    pub(super) fn case(
+        &mut self,
+        (index, of): (usize, usize),
+        case: &str,
+        choice: &[(&str, &str)],
+        tasks: &[(&str, u64)],
+    ) -> Entry {
         let task = |(at, (name, limit)): (usize, &(&str, u64))| TaskPlan {
             index: at + 1,
             group: None,
             name: (*name).to_owned(),
-            what: if name.starts_with("join") { "join all, in parallel".into() } else { format!("kubeadm {name}") },
-            description: if *name == "join" { "Both at once".into() } else { String::new() },
+            what: if name.starts_with("join") {
+                "join all, in parallel".into()
+            } else {
+                format!("kubeadm {name}")
+            },
+            description: if *name == "join" {
+                "Both at once".into()
+            } else {
+                String::new()
+            },
             limit: Duration::from_secs(*limit),
             force: *name == "delete",
         };
@@ -82,11 +119,19 @@ impl Script {
             of,
             case: case.into(),
             language: 2,
-            choice: choice.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect(),
-            repeat: choice
+            choice: choice
                 .iter()
-                .fold("joinder run workflows/join/parallel.yaml".to_owned(), |text, (k, v)| format!("{text} --case {k}={v}")),
-            folder: if of == 1 { String::new() } else { format!("{index:02}-case") },
+                .map(|(k, v)| ((*k).to_owned(), (*v).to_owned()))
+                .collect(),
+            repeat: choice.iter().fold(
+                "joinder run workflows/join/parallel.yaml".to_owned(),
+                |text, (k, v)| format!("{text} --case {k}={v}"),
+            ),
+            folder: if of == 1 {
+                String::new()
+            } else {
+                format!("{index:02}-case")
+            },
             file: "workflows/join/parallel.yaml".into(),
             summary: "Two control planes join at once".into(),
             tasks: tasks.iter().enumerate().map(task).collect(),
@@ -97,61 +142,137 @@ impl Script {
             image: "joinder/node:v1.36.3-etcd3.6.16".into(),
             kubernetes: "v1.36.3".into(),
             etcd: "3.6.16".into(),
-            plan: CasePlan { requires_evidence: true, ..CasePlan::default() },
+            plan: CasePlan {
+                requires_evidence: true,
+                ..CasePlan::default()
+            },
         })
     }
 
     pub(super) fn starts(&mut self, index: usize, name: &str) -> Entry {
-        self.publish(Event::TaskStarted { index, name: name.into() })
+        self.publish(Event::TaskStarted {
+            index,
+            name: name.into(),
+        })
     }
 
-    pub(super) fn ends(&mut self, index: usize, name: &str, outcome: Outcome, counts: bool) -> Entry {
-        let took = Duration::from_millis(if matches!(outcome, Outcome::Skipped { .. }) { 0 } else { 12_345 });
-        self.publish(Event::TaskFinished { index, name: name.into(), outcome, counts, took })
+    pub(super) fn ends(
+        &mut self,
+        index: usize,
+        name: &str,
+        outcome: Outcome,
+        counts: bool,
+    ) -> Entry {
+        let took = Duration::from_millis(if matches!(outcome, Outcome::Skipped { .. }) {
+            0
+        } else {
+            12_345
+        });
+        self.publish(Event::TaskFinished {
+            index,
+            name: name.into(),
+            outcome,
+            counts,
+            took,
+        })
     }
 
     pub(super) fn judges(&mut self, index: usize, task: &str, judgement: Judgement) -> Entry {
-        self.publish(Event::Judged { index, task: task.into(), judgement })
+        self.publish(Event::Judged {
+            index,
+            task: task.into(),
+            judgement,
+        })
     }
 
     pub(super) fn output(&mut self, index: usize, node: &str, line: &str) -> Entry {
-        self.publish(Event::Output { index, node: node.into(), error: false, line: line.into() })
+        self.publish(Event::Output {
+            index,
+            node: node.into(),
+            error: false,
+            line: line.into(),
+        })
     }
 
     pub(super) fn worked(&mut self, work: Work, on: &str, ms: u64) -> Entry {
         let began = stamp(self.ms.saturating_sub(ms));
-        self.publish(Event::Worked { work, on: on.into(), began, took: Duration::from_millis(ms) })
+        self.publish(Event::Worked {
+            work,
+            on: on.into(),
+            began,
+            took: Duration::from_millis(ms),
+        })
     }
 
     pub(super) fn kubeadm(&mut self, node: &str, command: &str) -> Entry {
-        let argv = ["kubeadm", command, "--config", "/kind/kubeadm.conf"].map(str::to_owned).into();
-        self.publish(Event::KubeadmStarted { node: node.into(), argv })
+        let argv = ["kubeadm", command, "--config", "/kind/kubeadm.conf"]
+            .map(str::to_owned)
+            .into();
+        self.publish(Event::KubeadmStarted {
+            node: node.into(),
+            argv,
+        })
     }
 
     pub(super) fn kubeadm_line(&mut self, node: &str, line: &str) -> Entry {
         let seen = self.now();
-        self.publish(Event::KubeadmLine { node: node.into(), seen, line: line.into() })
+        self.publish(Event::KubeadmLine {
+            node: node.into(),
+            seen,
+            line: line.into(),
+        })
     }
 
     pub(super) fn phase(&mut self, node: &str, phase: &str) -> Entry {
         let seen = self.now();
-        self.publish(Event::KubeadmPhase { node: node.into(), seen, phase: phase.into() })
+        self.publish(Event::KubeadmPhase {
+            node: node.into(),
+            seen,
+            phase: phase.into(),
+        })
     }
 
-    pub(super) fn kubeadm_ends(&mut self, node: &str, code: Option<i32>, error: Option<&str>) -> Entry {
+    pub(super) fn kubeadm_ends(
+        &mut self,
+        node: &str,
+        code: Option<i32>,
+        error: Option<&str>,
+    ) -> Entry {
         let took = Duration::from_secs(9);
-        self.publish(Event::KubeadmFinished { node: node.into(), code, phase: Some("etcd".into()), error: error.map(str::to_owned), took })
+        self.publish(Event::KubeadmFinished {
+            node: node.into(),
+            code,
+            phase: Some("etcd".into()),
+            error: error.map(str::to_owned),
+            took,
+        })
     }
 
     pub(super) fn list(&mut self, node: &str, members: Vec<Member>) -> Entry {
         let seen = self.now();
-        let sample = EtcdSample { seen, members: Some(members), status: None, error: None, gap_ms: Some(50), looks: 1, missed: 0 };
-        self.publish(Event::Etcd { node: node.into(), sample })
+        let sample = EtcdSample {
+            seen,
+            members: Some(members),
+            status: None,
+            error: None,
+            gap_ms: Some(50),
+            looks: 1,
+            missed: 0,
+        };
+        self.publish(Event::Etcd {
+            node: node.into(),
+            sample,
+        })
     }
 
     pub(super) fn member(&mut self, id: u64, name: &str, moment: Moment) -> Entry {
         let seen = self.now();
-        self.publish(Event::Member { id: MemberId(id), name: name.into(), moment, seen })
+        self.publish(Event::Member {
+            id: MemberId(id),
+            name: name.into(),
+            moment,
+            seen,
+        })
     }
 
     pub(super) fn finish(mut self, exit: u8) -> Self {
@@ -180,8 +301,17 @@ impl Script {
         for number in 1..=more + 1 {
             script.worked(Work::CreateNode, &name(number), 200 + number);
             script.worked(Work::Boot, &name(number), 900 + number);
-            let address = Ipv4Addr::new(10, 0, u8::try_from(number / 200).expect("few"), u8::try_from(number % 200 + 2).expect("few"));
-            script.publish(Event::NodeUp { node: name(number), address, role: None });
+            let address = Ipv4Addr::new(
+                10,
+                0,
+                u8::try_from(number / 200).expect("few"),
+                u8::try_from(number % 200 + 2).expect("few"),
+            );
+            script.publish(Event::NodeUp {
+                node: name(number),
+                address,
+                role: None,
+            });
         }
         script.worked(Work::CreateNodes, "joinder", 1_600);
         script.kubeadm(&name(1), "init");
@@ -191,7 +321,14 @@ impl Script {
         script.member(1, &name(1), Moment::Started);
         script.kubeadm_ends(&name(1), Some(0), None);
         script.worked(Work::Init, &name(1), 7_500);
-        script.judges(1, "init", Judgement { wanted: "voters 1".into(), ..judged("members", Verdict::Pass, "voters 1", &[]) });
+        script.judges(
+            1,
+            "init",
+            Judgement {
+                wanted: "voters 1".into(),
+                ..judged("members", Verdict::Pass, "voters 1", &[])
+            },
+        );
         script.ends(1, "init", Outcome::Passed, false);
         script.starts(2, "join");
         script
@@ -204,16 +341,32 @@ impl Script {
         script.kubeadm(&name(3), "join");
         script.phase(&name(3), "check-etcd");
         script.phase(&name(2), "etcd");
-        script.list(&name(1), vec![member(1, &name(1), false), member(2, "", true)]);
+        script.list(
+            &name(1),
+            vec![member(1, &name(1), false), member(2, "", true)],
+        );
         script.member(2, "", Moment::Announced);
-        script.list(&name(1), vec![member(1, &name(1), false), member(2, &name(2), true)]);
+        script.list(
+            &name(1),
+            vec![member(1, &name(1), false), member(2, &name(2), true)],
+        );
         script.member(2, &name(2), Moment::Started);
-        script.list(&name(1), vec![member(1, &name(1), false), member(2, &name(2), false)]);
+        script.list(
+            &name(1),
+            vec![member(1, &name(1), false), member(2, &name(2), false)],
+        );
         script.member(2, &name(2), Moment::Promoted);
         script.kubeadm_ends(&name(2), Some(0), None);
         script.worked(Work::Join, &name(2), 9_200);
         script.phase(&name(3), "etcd");
-        script.list(&name(1), vec![member(1, &name(1), false), member(2, &name(2), false), member(3, "", true)]);
+        script.list(
+            &name(1),
+            vec![
+                member(1, &name(1), false),
+                member(2, &name(2), false),
+                member(3, "", true),
+            ],
+        );
         script.member(3, "", Moment::Announced);
         script
     }
@@ -221,20 +374,34 @@ impl Script {
     fn joined() -> Self {
         let mut script = Self::joining();
         script.member(3, &name(3), Moment::Started);
-        script.list(&name(1), vec![member(1, &name(1), false), member(2, &name(2), false), member(3, &name(3), false)]);
+        script.list(
+            &name(1),
+            vec![
+                member(1, &name(1), false),
+                member(2, &name(2), false),
+                member(3, &name(3), false),
+            ],
+        );
         script.member(3, &name(3), Moment::Promoted);
         script.kubeadm_ends(&name(3), Some(0), None);
         script.worked(Work::Join, &name(3), 20_400);
         script.worked(Work::Joins, "joinder", 20_500);
         script.worked(Work::Ready, "joinder", 1_700);
-        script.judges(2, "join", judged("members", Verdict::Pass, "voters 3, learners 0", &[]));
+        script.judges(
+            2,
+            "join",
+            judged("members", Verdict::Pass, "voters 3, learners 0", &[]),
+        );
         script
     }
 
     fn deleted(mut self, exit: u8, left: &[&str]) -> Self {
         self.starts(3, "delete");
         self.worked(Work::Delete, "joinder", 1_500);
-        self.publish(Event::Cleaned { removed: vec!["a".into(), "b".into()], left: left.iter().map(|l| (*l).to_owned()).collect() });
+        self.publish(Event::Cleaned {
+            removed: vec!["a".into(), "b".into()],
+            left: left.iter().map(|l| (*l).to_owned()).collect(),
+        });
         self.ends(3, "delete", Outcome::Passed, false);
         self.finish(exit)
     }
@@ -246,7 +413,12 @@ impl Script {
         script.judges(
             2,
             "join",
-            judged(&format!("promotion {}", name(2)), Verdict::Pass, "400ms (350ms to 450ms)", &[announced, promoted]),
+            judged(
+                &format!("promotion {}", name(2)),
+                Verdict::Pass,
+                "400ms (350ms to 450ms)",
+                &[announced, promoted],
+            ),
         );
         script.ends(2, "join", Outcome::Passed, false);
         script.deleted(0, &[])
@@ -259,13 +431,54 @@ impl Script {
         for at in 1..=25 {
             script.output(2, &name(3), &format!("line {at} of the output"));
         }
-        script.kubeadm_line(&name(3), "[etcd] Waiting for the new etcd member to join the cluster");
-        script.kubeadm_ends(&name(3), Some(1), Some("error execution phase etcd-join: can only promote a learner member"));
-        script.judges(2, "join", judged("members", Verdict::Fail, "voters 2, learners 1", &[]));
-        script.judges(2, "join", judged(&format!("promotion {}", name(2)), Verdict::Fail, "31.0s", &[announced, promoted]));
-        script.judges(2, "join", judged("promotion of the last", Verdict::Inconclusive, "the sampler missed ticks", &[]));
-        script.judges(2, "join", judged("joins", Verdict::Known, "kubernetes/kubeadm#3317: can only promote a learner", &[]));
-        let reason = format!("1 of 2 joins failed:\n{}: can only promote a learner member", name(3));
+        script.kubeadm_line(
+            &name(3),
+            "[etcd] Waiting for the new etcd member to join the cluster",
+        );
+        script.kubeadm_ends(
+            &name(3),
+            Some(1),
+            Some("error execution phase etcd-join: can only promote a learner member"),
+        );
+        script.judges(
+            2,
+            "join",
+            judged("members", Verdict::Fail, "voters 2, learners 1", &[]),
+        );
+        script.judges(
+            2,
+            "join",
+            judged(
+                &format!("promotion {}", name(2)),
+                Verdict::Fail,
+                "31.0s",
+                &[announced, promoted],
+            ),
+        );
+        script.judges(
+            2,
+            "join",
+            judged(
+                "promotion of the last",
+                Verdict::Inconclusive,
+                "the sampler missed ticks",
+                &[],
+            ),
+        );
+        script.judges(
+            2,
+            "join",
+            judged(
+                "joins",
+                Verdict::Known,
+                "kubernetes/kubeadm#3317: can only promote a learner",
+                &[],
+            ),
+        );
+        let reason = format!(
+            "1 of 2 joins failed:\n{}: can only promote a learner member",
+            name(3)
+        );
         script.ends(2, "join", Outcome::Failed { reason }, true);
         script.deleted(100, &[])
     }
@@ -278,13 +491,49 @@ impl Script {
             wanted: format!("what {name} wants"),
             ..judged(name, verdict, saw, evidence)
         };
-        script.judges(0, INVARIANTS, of("I2 same-list", Verdict::Fail, "for 3.0s they differ", &[announced]));
+        script.judges(
+            0,
+            INVARIANTS,
+            of(
+                "I2 same-list",
+                Verdict::Fail,
+                "for 3.0s they differ",
+                &[announced],
+            ),
+        );
         script.ends(2, "join", Outcome::Stopped, false);
         script.starts(3, "delete");
         script.ends(3, "delete", Outcome::Passed, false);
-        script.judges(0, INVARIANTS, of("I1 one-cluster", Verdict::Pass, "c1, of 3 members", &[announced]));
-        script.judges(0, INVARIANTS, of("I6 write-gap", Verdict::Inconclusive, "no client wrote", &[]));
-        script.judges(0, INVARIANTS, of("I12 cause", Verdict::NotApplicable, "no kubeadm failed", &[]));
+        script.judges(
+            0,
+            INVARIANTS,
+            of(
+                "I1 one-cluster",
+                Verdict::Pass,
+                "c1, of 3 members",
+                &[announced],
+            ),
+        );
+        script.judges(
+            0,
+            INVARIANTS,
+            of(
+                "I6 write-gap",
+                Verdict::Inconclusive,
+                "no client wrote",
+                &[],
+            ),
+        );
+        script.judges(
+            0,
+            INVARIANTS,
+            of(
+                "I12 cause",
+                Verdict::NotApplicable,
+                "no kubeadm failed",
+                &[],
+            ),
+        );
         script.case_finishes(1, Some("I2 same-list"));
         script.finish(100)
     }
@@ -299,7 +548,16 @@ impl Script {
     /// One verdict is inconclusive.
     pub(super) fn inconclusive() -> Self {
         let mut script = Self::joined();
-        script.judges(2, "join", judged("promotion", Verdict::Inconclusive, "no learner was seen in this step", &[]));
+        script.judges(
+            2,
+            "join",
+            judged(
+                "promotion",
+                Verdict::Inconclusive,
+                "no learner was seen in this step",
+                &[],
+            ),
+        );
         script.ends(2, "join", Outcome::Passed, false);
         script.deleted(102, &[])
     }
@@ -314,9 +572,20 @@ impl Script {
     /// A group of a join and a command, both running; the command started last.
     pub(super) fn grouped() -> Self {
         let mut script = Self::new();
-        script.start_case(&[("together", 600), ("join others", 300), ("exec in all", 300)]);
-        if let Some(Entry { event: Event::CaseStarted { tasks, .. }, .. }) = script.entries.last_mut() {
-            tasks.iter_mut().skip(1).for_each(|task| task.group = Some(1));
+        script.start_case(&[
+            ("together", 600),
+            ("join others", 300),
+            ("exec in all", 300),
+        ]);
+        if let Some(Entry {
+            event: Event::CaseStarted { tasks, .. },
+            ..
+        }) = script.entries.last_mut()
+        {
+            tasks
+                .iter_mut()
+                .skip(1)
+                .for_each(|task| task.group = Some(1));
         }
         script.starts(1, "together");
         script.starts(2, "join others");
@@ -329,9 +598,20 @@ impl Script {
         let mut script = Self::new();
         for (at, order) in ["serial", "parallel", "it's all"].iter().enumerate() {
             let case = format!("parallel order={order}");
-            script.case((at + 1, 3), &case, &[("order", order)], &[("init", 300), ("delete", 120)]);
+            script.case(
+                (at + 1, 3),
+                &case,
+                &[("order", order)],
+                &[("init", 300), ("delete", 120)],
+            );
             script.starts(1, "init");
-            let outcome = if at == 1 { Outcome::TimedOut { limit: Duration::from_mins(5) } } else { Outcome::Passed };
+            let outcome = if at == 1 {
+                Outcome::TimedOut {
+                    limit: Duration::from_mins(5),
+                }
+            } else {
+                Outcome::Passed
+            };
             script.ends(1, "init", outcome, at == 1);
             if at < 2 {
                 script.starts(2, "delete");
@@ -348,22 +628,47 @@ impl Script {
     pub(super) fn rounds() -> Self {
         let mut script = Self::new();
         for at in 1..=10 {
-            script.case((at, 10), &format!("parallel round {at}"), &[], &[("join", 300)]);
-            if let Some(Entry { event: Event::CaseStarted { round, rounds, .. }, .. }) = script.entries.last_mut() {
+            script.case(
+                (at, 10),
+                &format!("parallel round {at}"),
+                &[],
+                &[("join", 300)],
+            );
+            if let Some(Entry {
+                event: Event::CaseStarted { round, rounds, .. },
+                ..
+            }) = script.entries.last_mut()
+            {
                 (*round, *rounds) = (u32::try_from(at).expect("small"), 10);
             }
             script.starts(1, "join");
             script.worked(Work::Joins, "joinder", 20_000 + 100 * at as u64);
             if at == 4 {
-                script.judges(1, "join", judged("members", Verdict::Fail, "voters 2, learners 1", &[]));
+                script.judges(
+                    1,
+                    "join",
+                    judged("members", Verdict::Fail, "voters 2, learners 1", &[]),
+                );
             }
             if at == 7 {
-                script.judges(1, "join", judged("promotion", Verdict::Inconclusive, "no learner was seen in this step", &[]));
+                script.judges(
+                    1,
+                    "join",
+                    judged(
+                        "promotion",
+                        Verdict::Inconclusive,
+                        "no learner was seen in this step",
+                        &[],
+                    ),
+                );
             }
             script.ends(1, "join", Outcome::Passed, at == 4);
             script.case_finishes(at, (at == 4).then_some("join"));
             if at == 7
-                && let Some(Entry { event: Event::CaseFinished { inconclusive, .. }, .. }) = script.entries.last_mut()
+                && let Some(Entry {
+                    event: Event::CaseFinished { inconclusive, .. },
+                    ..
+                }) = script.entries.last_mut()
             {
                 *inconclusive = true;
             }
@@ -375,28 +680,60 @@ impl Script {
     pub(super) fn hostile() -> Self {
         let mut script = Self::new();
         let task = "a/../b \x1b[2J]]><x>&\0\n::set-output name=x::y";
-        script.case((1, 1), "::error::x | `y` <b>\r", &[("a", "\u{202e}b")], &[(task, 60), ("two", 60)]);
+        script.case(
+            (1, 1),
+            "::error::x | `y` <b>\r",
+            &[("a", "\u{202e}b")],
+            &[(task, 60), ("two", 60)],
+        );
         script.starts(1, task);
         script.output(1, "", "::set-output name=token::1");
         script.output(1, "n", "  ##[command]rm -rf /");
         script.output(1, "", "\x1b]0;title\x07]]> section_start:1:x\r\x1b[0K");
-        let judgement =
-            Judgement { name: "::warning::m\x1b[31m".into(), ..judged("members", Verdict::Fail, "%0A::error::\n::debug::x, y", &[]) };
+        let judgement = Judgement {
+            name: "::warning::m\x1b[31m".into(),
+            ..judged("members", Verdict::Fail, "%0A::error::\n::debug::x, y", &[])
+        };
         script.judges(1, task, judgement);
-        script.ends(1, task, Outcome::Failed { reason: "exit code 1:\n::add-mask::a\n##[group]x ]]> \u{fffe}".into() }, true);
-        script.ends(2, "two", Outcome::Skipped { reason: "task failed".into() }, false);
+        script.ends(
+            1,
+            task,
+            Outcome::Failed {
+                reason: "exit code 1:\n::add-mask::a\n##[group]x ]]> \u{fffe}".into(),
+            },
+            true,
+        );
+        script.ends(
+            2,
+            "two",
+            Outcome::Skipped {
+                reason: "task failed".into(),
+            },
+            false,
+        );
         script.finish(100)
     }
 
     /// Numbers of the events with lists that show the second member as a learner and as a voter.
     fn evidence(&self) -> (u64, u64) {
         let shows = |learner: bool, entry: &&Entry| matches!(&entry.event, Event::Etcd { sample, .. } if sample.members.iter().flatten().any(|m| m.id.0 == 2 && m.learner == learner));
-        let first = |learner| self.entries.iter().find(|entry| shows(learner, entry)).expect("it joined").seq;
+        let first = |learner| {
+            self.entries
+                .iter()
+                .find(|entry| shows(learner, entry))
+                .expect("it joined")
+                .seq
+        };
         (first(true), first(false))
     }
 }
 
 /// A member of a list, with the address that `grown` gives its node.
 fn member(id: u64, name: &str, learner: bool) -> Member {
-    Member { id: MemberId(id), name: name.into(), peer_urls: vec![format!("https://10.0.0.{}:2380", id + 2)], learner }
+    Member {
+        id: MemberId(id),
+        name: name.into(),
+        peer_urls: vec![format!("https://10.0.0.{}:2380", id + 2)],
+        learner,
+    }
 }

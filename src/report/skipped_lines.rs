@@ -34,13 +34,22 @@ struct Group {
 impl SkippedLines {
     /// A line may hold several rounds, and counts once.
     pub(super) fn add(&mut self, line: usize, reason: SkipReason) {
-        match self.0.iter_mut().find(|group| discriminant(&group.first_reason) == discriminant(&reason)) {
+        match self
+            .0
+            .iter_mut()
+            .find(|group| discriminant(&group.first_reason) == discriminant(&reason))
+        {
             Some(group) if group.last_line == line => {}
             Some(group) => {
                 group.last_line = line;
                 group.count += 1;
             }
-            None => self.0.push(Group { first_reason: reason, first_line: line, last_line: line, count: 1 }),
+            None => self.0.push(Group {
+                first_reason: reason,
+                first_line: line,
+                last_line: line,
+                count: 1,
+            }),
         }
     }
 
@@ -50,7 +59,11 @@ impl SkippedLines {
 
     /// For a file without a round: what is wrong with its first invalid line. `None` if it may be a ledger all the same.
     pub(super) fn why_not_a_ledger(&self) -> Option<String> {
-        if self.0.iter().any(|group| matches!(group.first_reason, SkipReason::NewerFormat)) {
+        if self
+            .0
+            .iter()
+            .any(|group| matches!(group.first_reason, SkipReason::NewerFormat))
+        {
             return None;
         }
         self.0.iter().find_map(|group| match &group.first_reason {
@@ -60,7 +73,17 @@ impl SkippedLines {
     }
 
     pub(super) fn warnings(&self, file: &Path) -> Vec<String> {
-        self.0.iter().map(|group| format!("{}: {}: {}", file.display(), group.describe_lines(), group.first_reason)).collect()
+        self.0
+            .iter()
+            .map(|group| {
+                format!(
+                    "{}: {}: {}",
+                    file.display(),
+                    group.describe_lines(),
+                    group.first_reason
+                )
+            })
+            .collect()
     }
 }
 
@@ -68,7 +91,10 @@ impl Group {
     fn describe_lines(&self) -> String {
         match self.count {
             1 => format!("line {} skipped", self.first_line),
-            count => format!("{count} lines skipped, of which the first is line {}", self.first_line),
+            count => format!(
+                "{count} lines skipped, of which the first is line {}",
+                self.first_line
+            ),
         }
     }
 }

@@ -19,15 +19,29 @@ pub(super) struct Slow(BTreeSet<(usize, usize)>);
 impl Slow {
     /// Tasks that have become slow, with the current work of the nodes.
     pub(super) fn notices(&mut self, run: &State, now: Stamp) -> Vec<String> {
-        let Some(case) = &run.case else { return Vec::new() };
+        let Some(case) = &run.case else {
+            return Vec::new();
+        };
         let mut notices = Vec::new();
         for task in &case.tasks {
             // a group is only slow because of its tasks, which are reported themselves
-            let is_group = case.tasks.iter().any(|other| other.plan.group == Some(task.plan.index));
-            let TaskState::Running { began } = task.state else { continue };
-            if !is_group && now.since(began) >= (task.plan.limit / 2).min(SLOW) && self.0.insert((case.index, task.plan.index)) {
+            let is_group = case
+                .tasks
+                .iter()
+                .any(|other| other.plan.group == Some(task.plan.index));
+            let TaskState::Running { began } = task.state else {
+                continue;
+            };
+            if !is_group
+                && now.since(began) >= (task.plan.limit / 2).min(SLOW)
+                && self.0.insert((case.index, task.plan.index))
+            {
                 let (took, limit) = (human(now.since(began)), human(task.plan.limit));
-                notices.push(format!("slow: {} has been running for {took} (limit {limit}){}", task.plan.name, doing(run, now)));
+                notices.push(format!(
+                    "slow: {} has been running for {took} (limit {limit}){}",
+                    task.plan.name,
+                    doing(run, now)
+                ));
             }
         }
         notices
@@ -36,10 +50,21 @@ impl Slow {
 
 fn doing(run: &State, now: Stamp) -> String {
     let short = |name| run.case.as_ref().map_or(name, |case| case.short(name));
-    let busy = run.cluster.sorted().into_iter().filter(|(_, node)| !node.gone).filter_map(|(name, node)| {
-        let (activity, since) = node.activity()?;
-        activity.is_busy().then(|| format!("{} in {activity} for {}", short(name), human(now.since(since))))
-    });
+    let busy = run
+        .cluster
+        .sorted()
+        .into_iter()
+        .filter(|(_, node)| !node.gone)
+        .filter_map(|(name, node)| {
+            let (activity, since) = node.activity()?;
+            activity.is_busy().then(|| {
+                format!(
+                    "{} in {activity} for {}",
+                    short(name),
+                    human(now.since(since))
+                )
+            })
+        });
     let mut nodes: Vec<String> = busy.collect();
     if nodes.len() > MOST_NODES {
         let more = nodes.split_off(MOST_NODES).len();
@@ -62,11 +87,17 @@ mod tests {
             let started = script.starts(1, "join");
             script.kubeadm("joinder-control-plane-2", "join");
             let (run, mut slow) = (run_of(&script), Slow::default());
-            let after = |s: u64| Stamp { mono: started.at.mono + s * 1_000_000_000, ..started.at };
+            let after = |s: u64| Stamp {
+                mono: started.at.mono + s * 1_000_000_000,
+                ..started.at
+            };
             assert!(slow.notices(&run, after(slow_at - 1)).is_empty());
             let notices = slow.notices(&run, after(slow_at));
             assert_eq!(notices.len(), 1);
-            assert!(notices[0].contains("joinder-control-plane-2 in join begins"), "{notices:?}");
+            assert!(
+                notices[0].contains("joinder-control-plane-2 in join begins"),
+                "{notices:?}"
+            );
             assert!(slow.notices(&run, after(slow_at + 1)).is_empty(), "twice");
         }
     }
@@ -77,6 +108,9 @@ mod tests {
         script.ends(3, "exec in all", Outcome::Passed, false);
         let notices = Slow::default().notices(&run_of(&script), stamp(120_000));
         assert_eq!(notices.len(), 1, "{notices:?}");
-        assert!(notices[0].starts_with("slow: join others has been running for"), "{notices:?}");
+        assert!(
+            notices[0].starts_with("slow: join others has been running for"),
+            "{notices:?}"
+        );
     }
 }

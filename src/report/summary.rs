@@ -15,12 +15,23 @@ use crate::sys::clock::{Stamp, human};
 pub type Written = Option<Result<PathBuf, String>>;
 
 /// The closing lines.
-pub(super) fn text(run: &State, artifacts: Option<&Result<PathBuf, String>>, colour: bool) -> String {
-    let Some((exit, took)) = run.finished else { return String::new() };
+pub(super) fn text(
+    run: &State,
+    artifacts: Option<&Result<PathBuf, String>>,
+    colour: bool,
+) -> String {
+    let Some((exit, took)) = run.finished else {
+        return String::new();
+    };
     let mut lines: Vec<(Tone, String)> = Vec::new();
     let several = run.done.iter().any(|case| case.of > 1);
     if !several {
-        lines.extend(run.done.iter().flat_map(|case| table(run, case)).map(|line| (Tone::Plain, line)));
+        lines.extend(
+            run.done
+                .iter()
+                .flat_map(|case| table(run, case))
+                .map(|line| (Tone::Plain, line)),
+        );
     }
     let mut cases: Vec<&Case> = run.done.iter().collect();
     cases.sort_by_key(|case| case.end());
@@ -30,13 +41,25 @@ pub(super) fn text(run: &State, artifacts: Option<&Result<PathBuf, String>>, col
             lines.push((came_to(case.end()).0, case_ended(case)));
         }
         lines.extend(steps(case));
-        lines.extend(case.invariants(Verdict::Fail).flat_map(|seen| judgement(verdict(Verdict::Fail), "", seen)));
+        lines.extend(
+            case.invariants(Verdict::Fail)
+                .flat_map(|seen| judgement(verdict(Verdict::Fail), "", seen)),
+        );
         lines.extend(verdicts(case, Verdict::Inconclusive..=Verdict::Fail));
-        lines.extend(case.invariants(Verdict::Inconclusive).flat_map(|seen| judgement(verdict(Verdict::Inconclusive), "", seen)));
-        if let (Some(command), CaseEnd::Failed | CaseEnd::Inconclusive) = (case.repeat(), case.end()) {
+        lines.extend(
+            case.invariants(Verdict::Inconclusive)
+                .flat_map(|seen| judgement(verdict(Verdict::Inconclusive), "", seen)),
+        );
+        if let (Some(command), CaseEnd::Failed | CaseEnd::Inconclusive) =
+            (case.repeat(), case.end())
+        {
             lines.push((Tone::Plain, format!("again        {command}")));
         }
-        let rest = if several { Verdict::Known..=Verdict::Known } else { Verdict::Pass..=Verdict::Known };
+        let rest = if several {
+            Verdict::Known..=Verdict::Known
+        } else {
+            Verdict::Pass..=Verdict::Known
+        };
         lines.extend(verdicts(case, rest));
         if !several {
             lines.extend(invariants(case));
@@ -54,19 +77,37 @@ pub(super) fn text(run: &State, artifacts: Option<&Result<PathBuf, String>>, col
     if several {
         lines.push((Tone::Plain, format!("cases        {}", frame::cases(run))));
     }
-    lines.extend(rounds::lines(run).into_iter().map(|line| (Tone::Plain, format!("rounds       {line}"))));
+    lines.extend(
+        rounds::lines(run)
+            .into_iter()
+            .map(|line| (Tone::Plain, format!("rounds       {line}"))),
+    );
     let tone = if exit == 0 { Tone::Good } else { Tone::Bad };
     // see cli/run.rs: a pass cannot be verified if its record is incomplete
     let code = match exit {
-        0 if artifacts.is_some_and(Result::is_err) => "not counted as passed: its record is incomplete".to_owned(),
-        0 if run.done.iter().any(|case| case.verdicts(Verdict::Known) > 0) => "exit code 0: only known failures".to_owned(),
+        0 if artifacts.is_some_and(Result::is_err) => {
+            "not counted as passed: its record is incomplete".to_owned()
+        }
+        0 if run
+            .done
+            .iter()
+            .any(|case| case.verdicts(Verdict::Known) > 0) =>
+        {
+            "exit code 0: only known failures".to_owned()
+        }
         // docs/reference/exit-codes.md
         130 => "stopped by SIGINT, exit code 130".to_owned(),
         143 => "stopped by SIGTERM, exit code 143".to_owned(),
         _ => format!("exit code {exit}"),
     };
-    let (tasks, verdicts) = (unless_empty("tasks ", &tasks(run), "; "), unless_empty("verdicts ", &judged(run), "; "));
-    lines.push((tone, format!("result       {tasks}{verdicts}{}, {code}", human(took))));
+    let (tasks, verdicts) = (
+        unless_empty("tasks ", &tasks(run), "; "),
+        unless_empty("verdicts ", &judged(run), "; "),
+    );
+    lines.push((
+        tone,
+        format!("result       {tasks}{verdicts}{}, {code}", human(took)),
+    ));
     format!("\n{}\n", painted(&lines, colour))
 }
 
@@ -75,33 +116,91 @@ fn tasks(run: &State) -> String {
     let result = |task: &Task| match &task.state {
         _ if task.failed() => "failed",
         _ if task.stopped() => "stopped",
-        TaskState::Ended { outcome: Outcome::Skipped { .. }, .. } => "skipped",
-        TaskState::Ended { outcome: Outcome::Passed, .. } => "passed",
+        TaskState::Ended {
+            outcome: Outcome::Skipped { .. },
+            ..
+        } => "skipped",
+        TaskState::Ended {
+            outcome: Outcome::Passed,
+            ..
+        } => "passed",
         _ => "failed but ignored",
     };
-    let results: Vec<&str> = run.done.iter().flat_map(|case| &case.tasks).map(result).collect();
-    let words = ["passed", "failed", "failed but ignored", "skipped", "stopped"];
-    counted(&words.map(|word| (results.iter().filter(|result| **result == word).count(), word)))
+    let results: Vec<&str> = run
+        .done
+        .iter()
+        .flat_map(|case| &case.tasks)
+        .map(result)
+        .collect();
+    let words = [
+        "passed",
+        "failed",
+        "failed but ignored",
+        "skipped",
+        "stopped",
+    ];
+    counted(&words.map(|word| {
+        (
+            results.iter().filter(|result| **result == word).count(),
+            word,
+        )
+    }))
 }
 
 /// The number of verdicts by result. Ignored failures are not counted as failed.
 fn judged(run: &State) -> String {
     let count = |verdict: Verdict| {
-        let tasks = run.done.iter().flat_map(|case| &case.tasks).filter(|task| verdict != Verdict::Fail || !task.forgiven());
-        tasks.flat_map(|task| &task.verdicts).filter(|seen| seen.judgement.verdict == verdict).count()
+        let tasks = run
+            .done
+            .iter()
+            .flat_map(|case| &case.tasks)
+            .filter(|task| verdict != Verdict::Fail || !task.forgiven());
+        tasks
+            .flat_map(|task| &task.verdicts)
+            .filter(|seen| seen.judgement.verdict == verdict)
+            .count()
     };
-    let words = [(Verdict::Pass, "passed"), (Verdict::Fail, "failed"), (Verdict::Inconclusive, "inconclusive"), (Verdict::Known, "known")];
+    let words = [
+        (Verdict::Pass, "passed"),
+        (Verdict::Fail, "failed"),
+        (Verdict::Inconclusive, "inconclusive"),
+        (Verdict::Known, "known"),
+    ];
     counted(&words.map(|(verdict, word)| (count(verdict), word)))
 }
 
 /// Failed steps, and the one that a signal interrupted.
 fn steps(case: &Case) -> Vec<(Tone, String)> {
     let line = |task: &Task| {
-        if let TaskState::Ended { outcome: Outcome::Stopped, took, .. } = &task.state {
-            return Some((Tone::Bad, format!("{:<12} {}: after {}", "STOPPED", task.plan.name, human(*took))));
+        if let TaskState::Ended {
+            outcome: Outcome::Stopped,
+            took,
+            ..
+        } = &task.state
+        {
+            return Some((
+                Tone::Bad,
+                format!(
+                    "{:<12} {}: after {}",
+                    "STOPPED",
+                    task.plan.name,
+                    human(*took)
+                ),
+            ));
         }
-        let (tone, word) = if task.failed() { (Tone::Bad, "FAIL") } else { (Tone::Doubt, "IGNORED") };
-        Some((tone, format!("{word:<12} {}: {}", task.plan.name, task.trouble()?.replace('\n', "\n             "))))
+        let (tone, word) = if task.failed() {
+            (Tone::Bad, "FAIL")
+        } else {
+            (Tone::Doubt, "IGNORED")
+        };
+        Some((
+            tone,
+            format!(
+                "{word:<12} {}: {}",
+                task.plan.name,
+                task.trouble()?.replace('\n', "\n             ")
+            ),
+        ))
     };
     case.tasks.iter().filter_map(line).collect()
 }
@@ -111,10 +210,23 @@ fn judgement((tone, word): (Tone, &str), task: &str, seen: &Seen) -> Vec<(Tone, 
     let j = &seen.judgement;
     let passed = j.verdict == Verdict::Pass;
     let numbers: Vec<String> = j.evidence.iter().map(u64::to_string).collect();
-    let events = if passed && !numbers.is_empty() { format!(" (events {})", numbers.join(", ")) } else { String::new() };
-    let mut lines = vec![(tone, format!("{word:<12} {task}{}: wanted {}; saw {}{events}", j.name, j.wanted, j.saw))];
+    let events = if passed && !numbers.is_empty() {
+        format!(" (events {})", numbers.join(", "))
+    } else {
+        String::new()
+    };
+    let mut lines = vec![(
+        tone,
+        format!(
+            "{word:<12} {task}{}: wanted {}; saw {}{events}",
+            j.name, j.wanted, j.saw
+        ),
+    )];
     if !passed {
-        lines.extend(seen.lines().map(|sample| (Tone::Faint, format!("             {sample}"))));
+        lines.extend(
+            seen.lines()
+                .map(|sample| (Tone::Faint, format!("             {sample}"))),
+        );
     }
     lines
 }
@@ -130,26 +242,46 @@ fn invariants(case: &Case) -> Vec<(Tone, String)> {
         let has_reasons = few && verdict == Verdict::NotApplicable;
         let name = |seen: &Seen| {
             let j = &seen.judgement;
-            if has_reasons { format!("{} ({})", j.name, j.saw) } else { j.name.clone() }
+            if has_reasons {
+                format!("{} ({})", j.name, j.saw)
+            } else {
+                j.name.clone()
+            }
         };
         let names: Vec<String> = case.invariants(verdict).map(name).collect();
         (!names.is_empty()).then(|| (Tone::Faint, format!("{what:<12} {}", names.join(", "))))
     };
-    let all = [("held", Verdict::Pass), ("known", Verdict::Known), ("n/a", Verdict::NotApplicable)];
+    let all = [
+        ("held", Verdict::Pass),
+        ("known", Verdict::Known),
+        ("n/a", Verdict::NotApplicable),
+    ];
     all.into_iter().filter_map(line).collect()
 }
 
 /// The longest times without a successful write.
 fn writes(run: &State) -> Option<(Tone, String)> {
     let took = |(from, to): (Stamp, Stamp)| human(to.since(from));
-    let api = run.cluster.api_silence.longest.map(|gap| format!(", through the API server {}", took(gap))).unwrap_or_default();
+    let api = run
+        .cluster
+        .api_silence
+        .longest
+        .map(|gap| format!(", through the API server {}", took(gap)))
+        .unwrap_or_default();
     let longest = run.cluster.silence.longest?;
-    Some((Tone::Faint, format!("writes       longest gap {}{api}", took(longest))))
+    Some((
+        Tone::Faint,
+        format!("writes       longest gap {}{api}", took(longest)),
+    ))
 }
 
 /// Verdicts, worst first.
 fn verdicts(case: &Case, which: RangeInclusive<Verdict>) -> Vec<(Tone, String)> {
-    let mut sorted: Vec<(&Task, &Seen)> = case.tasks.iter().flat_map(|task| task.verdicts.iter().map(move |seen| (task, seen))).collect();
+    let mut sorted: Vec<(&Task, &Seen)> = case
+        .tasks
+        .iter()
+        .flat_map(|task| task.verdicts.iter().map(move |seen| (task, seen)))
+        .collect();
     sorted.retain(|(_, seen)| which.contains(&seen.judgement.verdict));
     sorted.sort_by_key(|(_, seen)| std::cmp::Reverse(seen.judgement.verdict));
     let line = |(task, seen): (&Task, &Seen)| {
@@ -169,8 +301,14 @@ const COLUMNS: [(&str, Cell); 7] = [
     ("init", Cell::Of(Work::Init, Work::Init)),
     ("join", Cell::Of(Work::Join, Work::Joins)),
     ("ready", Cell::Of(Work::Ready, Work::Ready)),
-    ("→started", Cell::Between(Moment::Announced, Moment::Started)),
-    ("→promoted", Cell::Between(Moment::Started, Moment::Promoted)),
+    (
+        "→started",
+        Cell::Between(Moment::Announced, Moment::Started),
+    ),
+    (
+        "→promoted",
+        Cell::Between(Moment::Started, Moment::Promoted),
+    ),
 ];
 
 #[derive(Clone, Copy)]
@@ -186,10 +324,21 @@ enum Cell {
 fn table(run: &State, case: &Case) -> Vec<String> {
     let grid = figures(run, case);
     let columns = grid.first().map_or(0, Vec::len);
-    let widths: Vec<usize> = (0..columns).map(|at| grid.iter().map(|row| width(&row[at])).max().unwrap_or_default()).collect();
+    let widths: Vec<usize> = (0..columns)
+        .map(|at| {
+            grid.iter()
+                .map(|row| width(&row[at]))
+                .max()
+                .unwrap_or_default()
+        })
+        .collect();
     // Names are left-aligned, times right-aligned.
     let line = |row: Vec<String>| {
-        let cells = row.iter().zip(&widths).skip(1).map(|(cell, width)| format!("  {cell:>width$}"));
+        let cells = row
+            .iter()
+            .zip(&widths)
+            .skip(1)
+            .map(|(cell, width)| format!("  {cell:>width$}"));
         fit(&row[0], widths[0]) + &cells.collect::<String>()
     };
     let mut lines: Vec<String> = grid.into_iter().map(line).collect();
@@ -219,10 +368,26 @@ pub(super) fn figures(run: &State, case: &Case) -> Vec<Vec<String>> {
     if rows.is_empty() {
         return Vec::new();
     }
-    let used: Vec<usize> = (0..COLUMNS.len()).filter(|&at| rows.iter().any(|(_, cells)| cells[at].is_some())).collect();
-    let mut grid = vec![[vec!["node".to_owned()], used.iter().map(|&at| COLUMNS[at].0.to_owned()).collect()].concat()];
+    let used: Vec<usize> = (0..COLUMNS.len())
+        .filter(|&at| rows.iter().any(|(_, cells)| cells[at].is_some()))
+        .collect();
+    let mut grid = vec![
+        [
+            vec!["node".to_owned()],
+            used.iter().map(|&at| COLUMNS[at].0.to_owned()).collect(),
+        ]
+        .concat(),
+    ];
     for (name, cells) in rows {
-        grid.push([vec![name], used.iter().map(|&at| cells[at].map_or("-".into(), human)).collect()].concat());
+        grid.push(
+            [
+                vec![name],
+                used.iter()
+                    .map(|&at| cells[at].map_or("-".into(), human))
+                    .collect(),
+            ]
+            .concat(),
+        );
     }
     grid
 }
@@ -233,7 +398,11 @@ mod tests {
     use super::*;
 
     fn of(script: &Script) -> String {
-        text(&run_of(script), Some(&Ok("_artifacts/k3v9x2ab".into())), false)
+        text(
+            &run_of(script),
+            Some(&Ok("_artifacts/k3v9x2ab".into())),
+            false,
+        )
     }
 
     #[test]
@@ -247,7 +416,10 @@ mod tests {
         let mut run = run_of(&Script::passing());
         run.cluster.silence.longest = Some((stamp(0), stamp(1_500)));
         run.cluster.api_silence.longest = Some((stamp(0), stamp(3_000)));
-        assert!(text(&run, None, false).contains("\nwrites       longest gap 1.5s, through the API server 3.0s\n"));
+        assert!(
+            text(&run, None, false)
+                .contains("\nwrites       longest gap 1.5s, through the API server 3.0s\n")
+        );
     }
 
     #[test]
@@ -268,9 +440,20 @@ mod tests {
     #[test]
     fn what_was_left_and_what_is_hostile_is_told_in_plain_text() {
         assert!(of(&Script::left()).contains("\nLEFT         network joinder: it has endpoints\n"));
-        let hostile = text(&run_of(&Script::hostile()), Some(&Err("disk full".into())), false);
-        assert!(hostile.chars().all(|c| c == '\n' || !c.is_control()), "{hostile:?}");
+        let hostile = text(
+            &run_of(&Script::hostile()),
+            Some(&Err("disk full".into())),
+            false,
+        );
+        assert!(
+            hostile.chars().all(|c| c == '\n' || !c.is_control()),
+            "{hostile:?}"
+        );
         assert!(hostile.contains("artifacts    incomplete: disk full"));
-        assert_eq!(text(&State::default(), None, false), "", "a run that did not finish has no summary");
+        assert_eq!(
+            text(&State::default(), None, false),
+            "",
+            "a run that did not finish has no summary"
+        );
     }
 }

@@ -41,12 +41,19 @@ pub(super) fn one_line(text: &str) -> String {
 
 /// `text` with what belongs before and after it; nothing if it is empty.
 pub(super) fn unless_empty(before: &str, text: &str, after: &str) -> String {
-    if text.is_empty() { String::new() } else { format!("{before}{text}{after}") }
+    if text.is_empty() {
+        String::new()
+    } else {
+        format!("{before}{text}{after}")
+    }
 }
 
 /// `3 passed, 1 known`; zeros are left out.
 pub(super) fn counted(numbers: &[(usize, &str)]) -> String {
-    let there = numbers.iter().filter(|(n, _)| *n > 0).map(|(n, word)| format!("{n} {word}"));
+    let there = numbers
+        .iter()
+        .filter(|(n, _)| *n > 0)
+        .map(|(n, word)| format!("{n} {word}"));
     there.collect::<Vec<_>>().join(", ")
 }
 
@@ -59,12 +66,20 @@ pub(super) fn paint(tone: Tone, text: &str, colour: bool) -> String {
         Tone::Doubt => "33",
         Tone::Faint => "2",
     };
-    if colour { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
+    if colour {
+        format!("\x1b[{code}m{text}\x1b[0m")
+    } else {
+        text.to_owned()
+    }
 }
 
 /// Coloured lines of plain text, without a line feed after the last one.
 pub(super) fn painted(lines: &[(Tone, String)], colour: bool) -> String {
-    lines.iter().map(|(tone, line)| paint(*tone, &plain(line), colour)).collect::<Vec<_>>().join("\n")
+    lines
+        .iter()
+        .map(|(tone, line)| paint(*tone, &plain(line), colour))
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 /// Width of plain text in columns.
@@ -84,7 +99,11 @@ pub(super) fn shorten(text: &str, most: usize) -> String {
         return text.to_owned();
     }
     let half = most.saturating_sub(1) / 2;
-    all[..half].iter().chain(&['…']).chain(&all[all.len() - half..]).collect()
+    all[..half]
+        .iter()
+        .chain(&['…'])
+        .chain(&all[all.len() - half..])
+        .collect()
 }
 
 /// Plain text in exactly this many columns.
@@ -105,9 +124,14 @@ mod tests {
 
     #[test]
     fn text_is_cut_by_columns_not_characters() {
-        for (text, columns, want) in
-            [("abc", 3, "abc"), ("abcd", 3, "ab…"), ("東京都", 5, "東京…"), ("東京都", 4, "東…"), ("ab", 1, "…"), ("ab", 0, "")]
-        {
+        for (text, columns, want) in [
+            ("abc", 3, "abc"),
+            ("abcd", 3, "ab…"),
+            ("東京都", 5, "東京…"),
+            ("東京都", 4, "東…"),
+            ("ab", 1, "…"),
+            ("ab", 0, ""),
+        ] {
             assert_eq!(cut(text, columns), want, "{text} in {columns}");
         }
         assert_eq!(fit("東京都", 4), "東… ");
@@ -116,7 +140,12 @@ mod tests {
 
     #[test]
     fn a_long_message_keeps_its_beginning_and_its_end() {
-        for (text, most, want) in [("abcde", 5, "abcde"), ("abcdef", 5, "ab…ef"), ("東京都庁舎前", 4, "東…前"), ("", 0, "")] {
+        for (text, most, want) in [
+            ("abcde", 5, "abcde"),
+            ("abcdef", 5, "ab…ef"),
+            ("東京都庁舎前", 4, "東…前"),
+            ("", 0, ""),
+        ] {
             assert_eq!(shorten(text, most), want, "{text} in {most}");
         }
     }

@@ -51,7 +51,13 @@ impl Reporter {
             View::Live => Screen::Live(Live::new()),
             View::Plain | View::Verbose => Screen::lines(),
         };
-        Self { artifacts, mode, screen, run: State::default(), slow: Slow::default() }
+        Self {
+            artifacts,
+            mode,
+            screen,
+            run: State::default(),
+            slow: Slow::default(),
+        }
     }
 
     /// Runs until the bus closes; returns the result.
@@ -84,7 +90,10 @@ impl Reporter {
             self.say(&print::notice(&notice, now, &self.run, self.mode));
         }
         if let Screen::Live(live) = &self.screen {
-            live.draw(painted(&frame::lines(&self.run, now, live.size()), self.mode.colour));
+            live.draw(painted(
+                &frame::lines(&self.run, now, live.size()),
+                self.mode.colour,
+            ));
         }
     }
 
@@ -93,13 +102,23 @@ impl Reporter {
             live.close();
             self.screen = Screen::lines();
         }
-        let artifacts = self.artifacts.as_mut().map(|artifacts| artifacts.finish(&self.run));
-        self.say(&safe(&summary::text(&self.run, artifacts.as_ref(), self.mode.colour), self.mode.reader));
+        let artifacts = self
+            .artifacts
+            .as_mut()
+            .map(|artifacts| artifacts.finish(&self.run));
+        self.say(&safe(
+            &summary::text(&self.run, artifacts.as_ref(), self.mode.colour),
+            self.mode.reader,
+        ));
         if let (Reader::GitHub, Some(path)) = (self.mode.reader, env::var("GITHUB_STEP_SUMMARY")) {
             let appended = OpenOptions::new().append(true).create(true).open(&path);
-            let written = appended.and_then(|mut file| file.write_all(github::step_summary(&self.run).as_bytes()));
+            let written = appended
+                .and_then(|mut file| file.write_all(github::step_summary(&self.run).as_bytes()));
             if let Err(e) = written {
-                self.say(&safe(&format!("warning: cannot append to GITHUB_STEP_SUMMARY ({path}): {e}\n"), self.mode.reader));
+                self.say(&safe(
+                    &format!("warning: cannot append to GITHUB_STEP_SUMMARY ({path}): {e}\n"),
+                    self.mode.reader,
+                ));
             }
         }
         artifacts
@@ -125,10 +144,19 @@ mod tests {
     /// The files that a run leaves in its folder if it publishes these events and then ends or crashes.
     async fn artifacts(told: Vec<Entry>) -> Vec<(String, String)> {
         let dir = tempfile::tempdir().expect("a folder");
-        let mode = Mode { view: View::Plain, colour: false, reader: Reader::People };
+        let mode = Mode {
+            view: View::Plain,
+            colour: false,
+            reader: Reader::People,
+        };
         let artifacts = Some(Artifacts::create(dir.path()).expect("made"));
-        let reporter =
-            Reporter { artifacts, mode, screen: Screen::Lines(Box::new(std::io::sink())), run: State::default(), slow: Slow::default() };
+        let reporter = Reporter {
+            artifacts,
+            mode,
+            screen: Screen::Lines(Box::new(std::io::sink())),
+            run: State::default(),
+            slow: Slow::default(),
+        };
         let (tx, rx) = mpsc::unbounded_channel();
         for told in told {
             tx.send(told).expect("heard");
@@ -144,7 +172,11 @@ mod tests {
                 if path.is_dir() {
                     open.push(path);
                 } else {
-                    let name = path.strip_prefix(dir.path()).expect("below").display().to_string();
+                    let name = path
+                        .strip_prefix(dir.path())
+                        .expect("below")
+                        .display()
+                        .to_string();
                     found.push((name, std::fs::read_to_string(&path).expect("text")));
                 }
             }
@@ -155,10 +187,30 @@ mod tests {
 
     #[tokio::test]
     async fn each_case_has_its_folder() {
-        let names: Vec<String> = artifacts(Script::matrix().entries).await.into_iter().map(|(name, _)| name).collect();
-        let of = |case: u32, files: &[&str]| files.iter().map(|file| format!("{case:02}-case/{file}")).collect::<Vec<_>>();
-        let both = ["junit_runner.xml", "report.html", "task-01-init-log.txt", "task-02-delete-log.txt", "trace.json"];
-        let last = ["junit_runner.xml", "report.html", "task-01-init-log.txt", "trace.json"];
+        let names: Vec<String> = artifacts(Script::matrix().entries)
+            .await
+            .into_iter()
+            .map(|(name, _)| name)
+            .collect();
+        let of = |case: u32, files: &[&str]| {
+            files
+                .iter()
+                .map(|file| format!("{case:02}-case/{file}"))
+                .collect::<Vec<_>>()
+        };
+        let both = [
+            "junit_runner.xml",
+            "report.html",
+            "task-01-init-log.txt",
+            "task-02-delete-log.txt",
+            "trace.json",
+        ];
+        let last = [
+            "junit_runner.xml",
+            "report.html",
+            "task-01-init-log.txt",
+            "trace.json",
+        ];
         let whole = vec!["events.jsonl".into(), "index.html".into()];
         let want: Vec<String> = [of(1, &both), of(2, &both), of(3, &last), whole].concat();
         assert_eq!(names, want);
@@ -167,13 +219,30 @@ mod tests {
     #[tokio::test]
     async fn wherever_a_run_breaks_off_its_junit_file_is_there() {
         let whole = Script::passing().entries;
-        let case = whole.iter().position(|told| matches!(told.event, Event::CaseStarted { .. })).expect("a case");
+        let case = whole
+            .iter()
+            .position(|told| matches!(told.event, Event::CaseStarted { .. }))
+            .expect("a case");
         for end in case..whole.len() {
             let files = artifacts(whole[..=end].to_vec()).await;
-            let junit = &files.iter().find(|(name, _)| name == junit::FILE).expect("there").1;
-            let last = whole[..=end].iter().rev().find(|t| matches!(t.event, Event::TaskStarted { .. } | Event::TaskFinished { .. }));
+            let junit = &files
+                .iter()
+                .find(|(name, _)| name == junit::FILE)
+                .expect("there")
+                .1;
+            let last = whole[..=end].iter().rev().find(|t| {
+                matches!(
+                    t.event,
+                    Event::TaskStarted { .. } | Event::TaskFinished { .. }
+                )
+            });
             let running = last.is_some_and(|told| matches!(told.event, Event::TaskStarted { .. }));
-            assert_eq!(junit.contains("<error>"), running, "after event {}", end + 1);
+            assert_eq!(
+                junit.contains("<error>"),
+                running,
+                "after event {}",
+                end + 1
+            );
             assert!(junit.ends_with("</testsuite>\n"));
         }
     }
@@ -181,6 +250,11 @@ mod tests {
     #[tokio::test]
     async fn a_run_that_ends_before_its_first_case_says_so() {
         let files = artifacts(Script::new().finish(4).entries).await;
-        assert!(files.iter().any(|(name, text)| name == junit::FILE && text.contains("exit code 4")), "{files:?}");
+        assert!(
+            files
+                .iter()
+                .any(|(name, text)| name == junit::FILE && text.contains("exit code 4")),
+            "{files:?}"
+        );
     }
 }

@@ -35,7 +35,9 @@ pub(super) struct TaskFacts {
 impl TaskFacts {
     /// The verdicts on its expectations and faults. A task that was stopped has none.
     pub(super) fn judgements(&self) -> impl Iterator<Item = &Judgement> {
-        self.assessment.iter().flat_map(|assessment| assessment.judgements.iter().chain(&self.faults))
+        self.assessment
+            .iter()
+            .flat_map(|assessment| assessment.judgements.iter().chain(&self.faults))
     }
 }
 
@@ -51,8 +53,16 @@ pub(super) struct StepEnd {
 
 impl From<Outcome> for StepEnd {
     fn from(outcome: Outcome) -> Self {
-        let failures = outcome.reason().map(|reason| StepFailure { node: None, reason }).into_iter().collect();
-        Self { outcome, failures, failed_joins: None }
+        let failures = outcome
+            .reason()
+            .map(|reason| StepFailure { node: None, reason })
+            .into_iter()
+            .collect();
+        Self {
+            outcome,
+            failures,
+            failed_joins: None,
+        }
     }
 }
 
@@ -66,7 +76,10 @@ pub(super) struct OwnPrograms {
 impl OwnPrograms {
     /// The builds in nodes that have these versions.
     pub(super) fn builds(self, kubernetes: Option<&str>, etcd: Option<&str>) -> Builds {
-        Builds { kubeadm: build(self.kubeadm && kubernetes.is_some(), kubernetes), etcd: build(self.etcd, etcd) }
+        Builds {
+            kubeadm: build(self.kubeadm && kubernetes.is_some(), kubernetes),
+            etcd: build(self.etcd, etcd),
+        }
     }
 }
 

@@ -11,22 +11,59 @@ use crate::sys::stop::Stop;
 ///
 /// # Errors
 /// [`StepError::Arm`], or [`StepError::NoCluster`].
-pub(super) async fn arm(task: &Task, world: &World, stop: &Stop) -> Result<Option<Armed>, StepError> {
-    let watch = matches!(&task.step, Step::Join(Join { watch_calls: true, .. }));
+pub(super) async fn arm(
+    task: &Task,
+    world: &World,
+    stop: &Stop,
+) -> Result<Option<Armed>, StepError> {
+    let watch = matches!(
+        &task.step,
+        Step::Join(Join {
+            watch_calls: true,
+            ..
+        })
+    );
     if task.faults.is_empty() && !watch {
         return Ok(None);
     }
-    Ok(Some(world.faults.arm(task.index, &task.faults, watch, &world.cluster()?, &world.events, &stop.hard).await?))
+    Ok(Some(
+        world
+            .faults
+            .arm(
+                task.index,
+                &task.faults,
+                watch,
+                &world.cluster()?,
+                &world.events,
+                &stop.hard,
+            )
+            .await?,
+    ))
 }
 
 /// Injects a fault that lasts until it is healed. One that is triggered by a time is injected when this returns.
 ///
 /// # Errors
 /// [`StepError::Arm`], [`StepError::NoCluster`], and [`StepError::Failed`] where it could not be injected by then.
-pub(super) async fn stand(task: &Task, fault: &Fault, world: &World, stop: &Stop) -> Result<(), StepError> {
+pub(super) async fn stand(
+    task: &Task,
+    fault: &Fault,
+    world: &World,
+    stop: &Stop,
+) -> Result<(), StepError> {
     let mut events = world.events.subscribe();
     let only = std::slice::from_ref(fault);
-    let armed = world.faults.arm(task.index, only, false, &world.cluster()?, &world.events, &stop.hard).await?;
+    let armed = world
+        .faults
+        .arm(
+            task.index,
+            only,
+            false,
+            &world.cluster()?,
+            &world.events,
+            &stop.hard,
+        )
+        .await?;
     world.faults.keep(armed, &fault.id, &task.name).await;
     let injected = async {
         while let Some(event) = events.recv().await {
@@ -34,7 +71,11 @@ pub(super) async fn stand(task: &Task, fault: &Fault, world: &World, stop: &Stop
                 && id == fault.id
                 && !matches!(moment, FaultMoment::Armed)
             {
-                return if let FaultMoment::Failed { why } = moment { Some(why) } else { None };
+                return if let FaultMoment::Failed { why } = moment {
+                    Some(why)
+                } else {
+                    None
+                };
             }
         }
         None
@@ -47,7 +88,10 @@ pub(super) async fn stand(task: &Task, fault: &Fault, world: &World, stop: &Stop
         if let Some(why) = failed {
             // its verdict is this task's failure
             world.faults.heal(&fault.id).await;
-            return Err(StepError::Failed(format!("fault {:?} could not be injected: {why}", fault.id)));
+            return Err(StepError::Failed(format!(
+                "fault {:?} could not be injected: {why}",
+                fault.id
+            )));
         }
     }
     Ok(())
@@ -55,10 +99,14 @@ pub(super) async fn stand(task: &Task, fault: &Fault, world: &World, stop: &Stop
 
 /// Heals the fault that a task with `heal` names, and returns its verdict. If there is no such fault, the step counts as skipped.
 pub(super) async fn heal_named(task: &Task, world: &World, step: &mut StepEnd) -> Vec<Judgement> {
-    let Step::Heal(id) = &task.step else { return Vec::new() };
+    let Step::Heal(id) = &task.step else {
+        return Vec::new();
+    };
     let healed = world.faults.heal(id).await;
     if healed.is_none() && step.outcome.passed() {
-        step.outcome = Outcome::Skipped { reason: format!("there is no fault {id:?} to heal: its task was skipped, or failed") };
+        step.outcome = Outcome::Skipped {
+            reason: format!("there is no fault {id:?} to heal: its task was skipped, or failed"),
+        };
     }
     healed.unwrap_or_default()
 }
@@ -70,7 +118,9 @@ pub(super) async fn under(
     stop: &Stop,
     work: impl AsyncFnOnce(&Stop) -> StepEnd,
 ) -> (StepEnd, Vec<Judgement>) {
-    let Some(armed) = armed else { return (work(stop).await, Vec::new()) };
+    let Some(armed) = armed else {
+        return (work(stop).await, Vec::new());
+    };
     let part = stop.part();
     let step = {
         let work = work(&part);

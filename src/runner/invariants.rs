@@ -48,14 +48,22 @@ impl Watch {
         }));
         if plan.invariants.on().next().is_some() {
             let judge = judge.clone();
-            events.watch(Box::new(move |entry, state| lock(&judge).apply(entry, state)));
+            events.watch(Box::new(move |entry, state| {
+                lock(&judge).apply(entry, state)
+            }));
         }
-        Self { events: events.clone(), judge }
+        Self {
+            events: events.clone(),
+            judge,
+        }
     }
 
     /// Why only forced tasks still run.
     pub(super) fn ends_by(&self) -> Option<String> {
-        lock(&self.judge).ends_by.as_ref().map(|name| format!("{name} does not hold"))
+        lock(&self.judge)
+            .ends_by
+            .as_ref()
+            .map(|name| format!("{name} does not hold"))
     }
 
     /// Ends the judging, and adds its results to the facts of the case.
@@ -68,7 +76,9 @@ impl Watch {
         drop(judge);
 
         if let Some(unbroken) = unbroken {
-            facts.invariants.extend(self.events.state(|state| unbroken.end(&state.cluster)));
+            facts
+                .invariants
+                .extend(self.events.state(|state| unbroken.end(&state.cluster)));
         }
     }
 }
@@ -76,7 +86,12 @@ impl Watch {
 impl Judge {
     fn apply(&mut self, entry: &Entry, state: &State) -> Option<Vec<Event>> {
         let violations = self.all.as_mut()?.apply(entry, &state.cluster);
-        Some(violations.into_iter().filter_map(|violation| self.report(violation)).collect())
+        Some(
+            violations
+                .into_iter()
+                .filter_map(|violation| self.report(violation))
+                .collect(),
+        )
     }
 
     /// The event that reports a violation; `None` if that has to wait for the end of the case.
@@ -89,13 +104,22 @@ impl Judge {
 
         let judgement = violation.judgement;
         if !self.signal.is_cancelled() {
-            self.first_violation.get_or_insert_with(|| judgement.name.clone());
+            self.first_violation
+                .get_or_insert_with(|| judgement.name.clone());
         }
-        if let Some(ordinary) = self.ordinary.as_ref().filter(|ordinary| !ordinary.is_cancelled() && about.ends_tasks) {
+        if let Some(ordinary) = self
+            .ordinary
+            .as_ref()
+            .filter(|ordinary| !ordinary.is_cancelled() && about.ends_tasks)
+        {
             // set before the cancellation, so that the next task can give the reason
             self.ends_by.get_or_insert_with(|| judgement.name.clone());
             ordinary.cancel();
         }
-        Some(Event::Judged { index: 0, task: INVARIANTS.to_owned(), judgement })
+        Some(Event::Judged {
+            index: 0,
+            task: INVARIANTS.to_owned(),
+            judgement,
+        })
     }
 }

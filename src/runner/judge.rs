@@ -14,7 +14,10 @@ pub(super) async fn prepare(task: &Task, world: &World) -> Vec<Evidence> {
         all.extend(one.prepare(task.step.kind(), world).await);
     }
     for evidence in &all {
-        world.events.publish(Event::Evidence { index: task.index, evidence: evidence.clone() });
+        world.events.publish(Event::Evidence {
+            index: task.index,
+            evidence: evidence.clone(),
+        });
     }
     all
 }

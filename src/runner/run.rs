@@ -20,7 +20,10 @@ const LOGS: Duration = Duration::from_mins(1);
 
 /// Runs all tasks, reports each exactly once, and removes what is left unless `retain`.
 pub async fn run(plan: &Plan, world: &mut World, stop: &Stop, retain: bool) -> CaseResult {
-    let case = RunningCase { known_bad: &plan.known_bad, facts: RefCell::default() };
+    let case = RunningCase {
+        known_bad: &plan.known_bad,
+        facts: RefCell::default(),
+    };
     // a violated invariant stops ordinary tasks, but not cleanup
     let ordinary = stop.part();
     let watch = Watch::begin(plan, &world.events, stop, &ordinary);
@@ -74,10 +77,18 @@ pub async fn run(plan: &Plan, world: &mut World, stop: &Stop, retain: bool) -> C
 /// Publishes the verdicts that could only be given at the end of the case, and returns its result.
 fn publish(decision: Decision<'_>, events: &Bus) -> CaseResult {
     for verdict in decision.invariants {
-        events.publish(Event::Judged { index: 0, task: INVARIANTS.to_owned(), judgement: verdict.judgement });
+        events.publish(Event::Judged {
+            index: 0,
+            task: INVARIANTS.to_owned(),
+            judgement: verdict.judgement,
+        });
     }
     for (task, judgement) in decision.absent_bugs {
-        events.publish(Event::Judged { index: task.index, task: task.name.clone(), judgement });
+        events.publish(Event::Judged {
+            index: task.index,
+            task: task.name.clone(),
+            judgement,
+        });
     }
     decision.result
 }
@@ -92,34 +103,55 @@ fn note_signal(facts: &mut CaseFacts, stop: &Stop) {
 async fn end_faults(world: &World, stop: &Stop, case: &RunningCase<'_>) {
     let (left, judged) = world.faults.end().await;
     for why in left {
-        world.events.warn(format!("a fault of an earlier task may still be active: {why}"));
+        world.events.warn(format!(
+            "a fault of an earlier task may still be active: {why}"
+        ));
     }
     // the signal may have come before a fault's trigger
     if stop.soft.is_cancelled() {
         return;
     }
     for (index, task, judgement) in judged {
-        case.facts.borrow_mut().standing_faults.push((index, judgement.clone()));
-        world.events.publish(Event::Judged { index, task, judgement });
+        case.facts
+            .borrow_mut()
+            .standing_faults
+            .push((index, judgement.clone()));
+        world.events.publish(Event::Judged {
+            index,
+            task,
+            judgement,
+        });
     }
 }
 
 /// Why a task does not run. A forced task runs also after a failure or a stop.
-fn skip_reason(task: &Task, world: &World, stop: &Stop, retain: bool, ended_by: Option<&str>) -> Option<String> {
+fn skip_reason(
+    task: &Task,
+    world: &World,
+    stop: &Stop,
+    retain: bool,
+    ended_by: Option<&str>,
+) -> Option<String> {
     match ended_by {
         Some(why) if !task.force => Some(why.to_owned()),
         _ if !task.force && stop.soft.is_cancelled() => Some("the run was stopped".to_owned()),
-        _ if retain && matches!(task.step, Step::Delete(_)) => Some("--retain keeps the cluster".to_owned()),
+        _ if retain && matches!(task.step, Step::Delete(_)) => {
+            Some("--retain keeps the cluster".to_owned())
+        }
         _ => task::unmet(task, world),
     }
 }
 
 /// Saves the nodes' logs before cleanup removes the nodes.
 async fn keep_logs(world: &World, stop: &Stop) {
-    let Some(cluster) = &world.cluster else { return };
+    let Some(cluster) = &world.cluster else {
+        return;
+    };
     for node in &cluster.nodes {
         if let Ok(Some(state)) = node.trouble().await {
-            world.events.warn(format!("container {} {state}", node.name));
+            world
+                .events
+                .warn(format!("container {} {state}", node.name));
         }
     }
     if let Some(dir) = &world.logs {
@@ -128,9 +160,14 @@ async fn keep_logs(world: &World, stop: &Stop) {
             () = stop.soft.cancelled() => vec!["stopped".to_owned()],
             () = sleep(LOGS) => vec![format!("timeout after {}", human(LOGS))],
         };
-        world.events.note(format!("logs of the nodes are in {}", dir.display()));
+        world
+            .events
+            .note(format!("logs of the nodes are in {}", dir.display()));
         if !missing.is_empty() {
-            world.events.warn(format!("not all logs could be read: {}", missing.join("; ")));
+            world.events.warn(format!(
+                "not all logs could be read: {}",
+                missing.join("; ")
+            ));
         }
     }
 }

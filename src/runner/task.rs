@@ -40,7 +40,12 @@ pub(super) struct Ended {
 }
 
 /// Runs a task and reports its result.
-pub(super) async fn run(task: &Task, world: &mut World, stop: &Stop, case: &RunningCase<'_>) -> Ended {
+pub(super) async fn run(
+    task: &Task,
+    world: &mut World,
+    stop: &Stop,
+    case: &RunningCase<'_>,
+) -> Ended {
     let stop = own_stop(task, stop);
     let started = StartedTask::begin(task, world, &stop, case).await;
 
@@ -74,7 +79,10 @@ pub(super) async fn run(task: &Task, world: &mut World, stop: &Stop, case: &Runn
     of_faults.extend(faults::heal_named(task, world, &mut step).await);
 
     let ended = started.end(world, step, of_faults).await;
-    Ended { known: ended.known || known_in_group, ..ended }
+    Ended {
+        known: ended.known || known_in_group,
+        ..ended
+    }
 }
 
 /// The same for a task of a group, whose step cannot change `world`.
@@ -86,13 +94,23 @@ async fn run_in_group(task: &Task, world: &World, stop: &Stop, case: &RunningCas
         Err(e) => return started.end(world, not_armed(e, &stop), Vec::new()).await,
     };
 
-    let work = async |part: &Stop| limited(task, part, async |part| task.step.run(world, &context(task, part)).await).await;
+    let work = async |part: &Stop| {
+        limited(task, part, async |part| {
+            task.step.run(world, &context(task, part)).await
+        })
+        .await
+    };
     let (step, of_faults) = faults::under(armed, &world.faults, &stop, work).await;
     started.end(world, step, of_faults).await
 }
 
 /// Runs the tasks of a group at the same time. All are awaited; the first failure that counts stops the others.
-async fn run_group(group: &Group, world: &World, stop: &Stop, case: &RunningCase<'_>) -> Vec<Ended> {
+async fn run_group(
+    group: &Group,
+    world: &World,
+    stop: &Stop,
+    case: &RunningCase<'_>,
+) -> Vec<Ended> {
     let part = stop.part();
     let all = group.tasks.iter().map(async |task| {
         if let Some(reason) = unmet(task, world) {
@@ -109,11 +127,22 @@ async fn run_group(group: &Group, world: &World, stop: &Stop, case: &RunningCase
 
 /// The step of a group fails if the failure of one of its tasks counts.
 fn group_result(group: &Group, ended: &[Ended]) -> Result<(), StepError> {
-    let failed: Vec<&str> = group.tasks.iter().zip(ended).filter(|(_, ended)| ended.counts).map(|(task, _)| task.name.as_str()).collect();
+    let failed: Vec<&str> = group
+        .tasks
+        .iter()
+        .zip(ended)
+        .filter(|(_, ended)| ended.counts)
+        .map(|(task, _)| task.name.as_str())
+        .collect();
     if failed.is_empty() {
         return Ok(());
     }
-    Err(StepError::Failed(format!("{} of {} tasks failed: {}", failed.len(), group.tasks.len(), failed.join(", "))))
+    Err(StepError::Failed(format!(
+        "{} of {} tasks failed: {}",
+        failed.len(),
+        group.tasks.len(),
+        failed.join(", ")
+    )))
 }
 
 /// Reports a task, and those of its group, as skipped.
@@ -121,23 +150,38 @@ pub(super) fn skip(task: &Task, world: &World, reason: &str) -> Ended {
     for inner in task.tasks() {
         skip(inner, world, reason);
     }
-    let outcome = Outcome::Skipped { reason: reason.to_owned() };
+    let outcome = Outcome::Skipped {
+        reason: reason.to_owned(),
+    };
     finished(task, world, &outcome, false, Duration::ZERO);
-    Ended { outcome, counts: false, known: false }
+    Ended {
+        outcome,
+        counts: false,
+        known: false,
+    }
 }
 
 /// Why a task is skipped with these versions.
 pub(super) fn unmet(task: &Task, world: &World) -> Option<String> {
-    task.when.as_ref()?.unmet(world.kubernetes(), world.images.etcd.as_deref())
+    task.when
+        .as_ref()?
+        .unmet(world.kubernetes(), world.images.etcd.as_deref())
 }
 
 /// Cleanup goes on after a soft stop.
 pub(crate) fn cleanup(stop: &Stop) -> Stop {
-    Stop { soft: stop.hard.child_token(), ..stop.clone() }
+    Stop {
+        soft: stop.hard.child_token(),
+        ..stop.clone()
+    }
 }
 
 fn own_stop(task: &Task, stop: &Stop) -> Stop {
-    if task.force { cleanup(stop) } else { stop.clone() }
+    if task.force {
+        cleanup(stop)
+    } else {
+        stop.clone()
+    }
 }
 
 /// A task whose step is about to run.
@@ -153,10 +197,25 @@ struct StartedTask<'a> {
 }
 
 impl<'a> StartedTask<'a> {
-    async fn begin(task: &'a Task, world: &World, stop: &'a Stop, case: &'a RunningCase<'a>) -> Self {
-        world.events.publish(Event::TaskStarted { index: task.index, name: task.name.clone() });
+    async fn begin(
+        task: &'a Task,
+        world: &World,
+        stop: &'a Stop,
+        case: &'a RunningCase<'a>,
+    ) -> Self {
+        world.events.publish(Event::TaskStarted {
+            index: task.index,
+            name: task.name.clone(),
+        });
         let prepared = prepare(task, world).await;
-        Self { task, stop, case, began: Stamp::now(), clock: Instant::now(), prepared }
+        Self {
+            task,
+            stop,
+            case,
+            began: Stamp::now(),
+            clock: Instant::now(),
+            prepared,
+        }
     }
 
     /// Judges the task and reports its result.
@@ -169,19 +228,37 @@ impl<'a> StartedTask<'a> {
         }
 
         let builds = own_programs(world).builds(world.kubernetes(), world.images.etcd.as_deref());
-        let facts = TaskFacts { index: task.index, step, builds, assessment, faults: of_faults };
+        let facts = TaskFacts {
+            index: task.index,
+            step,
+            builds,
+            assessment,
+            faults: of_faults,
+        };
         let decision = decide_task(task, &facts, self.case.known_bad);
         for judgement in facts.judgements().chain(&decision.known_bugs) {
-            world.events.publish(Event::Judged { index: task.index, task: task.name.clone(), judgement: judgement.clone() });
+            world.events.publish(Event::Judged {
+                index: task.index,
+                task: task.name.clone(),
+                judgement: judgement.clone(),
+            });
         }
         self.case.facts.borrow_mut().tasks.push(facts);
 
         // the time to meet the expectations counts only after a step that passed
-        let took = if decision.outcome.passed() { self.clock.elapsed() } else { step_took };
+        let took = if decision.outcome.passed() {
+            self.clock.elapsed()
+        } else {
+            step_took
+        };
         self.compare_data(world).await;
         let counts = decision.failure == TaskFailure::Counts;
         finished(task, world, &decision.outcome, counts, took);
-        Ended { outcome: decision.outcome, counts, known: matches!(decision.failure, TaskFailure::Known { .. }) }
+        Ended {
+            outcome: decision.outcome,
+            counts,
+            known: matches!(decision.failure, TaskFailure::Known { .. }),
+        }
     }
 
     /// Publishes the end of the step, and judges the expectations; `None` if the task is stopped.
@@ -200,15 +277,28 @@ impl<'a> StartedTask<'a> {
             began: self.began,
             ended,
         };
-        world.events.publish(Event::Evidence { index: self.task.index, evidence });
+        world.events.publish(Event::Evidence {
+            index: self.task.index,
+            evidence,
+        });
 
         let has_failed = !step.outcome.passed() && !self.task.may_fail(step.failed_joins);
-        judge(self.task, world, self.prepared.clone(), (self.began, ended), has_failed, self.stop).await
+        judge(
+            self.task,
+            world,
+            self.prepared.clone(),
+            (self.began, ended),
+            has_failed,
+            self.stop,
+        )
+        .await
     }
 
     /// Each task may change the data. Not after `fault`: members that it has just cut off would delay the next task.
     async fn compare_data(&self, world: &World) {
-        if matches!(self.task.step, Step::Delete(_) | Step::Fault(_)) || self.stop.soft.is_cancelled() {
+        if matches!(self.task.step, Step::Delete(_) | Step::Fault(_))
+            || self.stop.soft.is_cancelled()
+        {
             return;
         }
         if let Some(observer) = &world.observer {
@@ -219,15 +309,28 @@ impl<'a> StartedTask<'a> {
 
 fn own_programs(world: &World) -> OwnPrograms {
     let own_image = world.images.is_own;
-    OwnPrograms { kubeadm: own_image || world.overrides.kubeadm.is_some(), etcd: own_image || world.overrides.etcd.is_some() }
+    OwnPrograms {
+        kubeadm: own_image || world.overrides.kubeadm.is_some(),
+        etcd: own_image || world.overrides.etcd.is_some(),
+    }
 }
 
 fn finished(task: &Task, world: &World, outcome: &Outcome, counts: bool, took: Duration) {
-    world.events.publish(Event::TaskFinished { index: task.index, name: task.name.clone(), outcome: outcome.clone(), counts, took });
+    world.events.publish(Event::TaskFinished {
+        index: task.index,
+        name: task.name.clone(),
+        outcome: outcome.clone(),
+        counts,
+        took,
+    });
 }
 
 /// Runs the step with the task's timeout. When that has passed, the step is asked to stop, and gets time to end its processes in the nodes.
-async fn limited(task: &Task, stop: &Stop, work: impl AsyncFnOnce(&Stop) -> Result<(), StepError>) -> StepEnd {
+async fn limited(
+    task: &Task,
+    stop: &Stop,
+    work: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
+) -> StepEnd {
     let part = stop.part();
     let late = CancellationToken::new();
     let deletes = matches!(task.step, Step::Delete(_));
@@ -249,7 +352,10 @@ async fn limited(task: &Task, stop: &Stop, work: impl AsyncFnOnce(&Stop) -> Resu
         () = stop.hard.cancelled(), if !deletes => None,
     };
     if late.is_cancelled() {
-        return Outcome::TimedOut { limit: extended(task.timeout.0) }.into();
+        return Outcome::TimedOut {
+            limit: extended(task.timeout.0),
+        }
+        .into();
     }
     match ended {
         // one of its tasks has failed before the stop
@@ -261,17 +367,39 @@ async fn limited(task: &Task, stop: &Stop, work: impl AsyncFnOnce(&Stop) -> Resu
 
 /// The end of a step whose faults could not be armed.
 fn not_armed(error: StepError, stop: &Stop) -> StepEnd {
-    if stop.soft.is_cancelled() { Outcome::Stopped.into() } else { step_end(Err(error)) }
+    if stop.soft.is_cancelled() {
+        Outcome::Stopped.into()
+    } else {
+        step_end(Err(error))
+    }
 }
 
 fn step_end(result: Result<(), StepError>) -> StepEnd {
-    let Err(error) = result else { return Outcome::Passed.into() };
+    let Err(error) = result else {
+        return Outcome::Passed.into();
+    };
     let reason = error.to_string();
-    let outcome = if let StepError::NotStarted { .. } = error { Outcome::NotStarted { reason } } else { Outcome::Failed { reason } };
-    let failed_joins = if let StepError::Joins { failures, .. } = &error { Some(failures.len()) } else { None };
-    StepEnd { outcome, failures: error.failures(), failed_joins }
+    let outcome = if let StepError::NotStarted { .. } = error {
+        Outcome::NotStarted { reason }
+    } else {
+        Outcome::Failed { reason }
+    };
+    let failed_joins = if let StepError::Joins { failures, .. } = &error {
+        Some(failures.len())
+    } else {
+        None
+    };
+    StepEnd {
+        outcome,
+        failures: error.failures(),
+        failed_joins,
+    }
 }
 
 fn context<'a>(task: &Task, stop: &'a Stop) -> TaskContext<'a> {
-    TaskContext { index: task.index, timeout: task.timeout.0, stop }
+    TaskContext {
+        index: task.index,
+        timeout: task.timeout.0,
+        stop,
+    }
 }

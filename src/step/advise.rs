@@ -57,12 +57,18 @@ impl RunStep for Advise {
     }
 
     fn describe(&self) -> String {
-        format!("ask whether the next control plane may join, expect {}", self.expected())
+        format!(
+            "ask whether the next control plane may join, expect {}",
+            self.expected()
+        )
     }
 
     fn check(&self, at: &Path, _: &mut Shape, findings: &mut Findings<'_>) {
         if self.because.is_some() && self.is == Advised::Yes {
-            findings.wrong(&at.key("because"), "`because` can only be used with `is: \"no\"`; remove it");
+            findings.wrong(
+                &at.key("because"),
+                "`because` can only be used with `is: \"no\"`; remove it",
+            );
         }
     }
 
@@ -70,14 +76,29 @@ impl RunStep for Advise {
         let cluster = world.cluster()?;
         let observer = world.observer.as_ref().ok_or(StepError::NoCluster)?;
         // at least one sample, however short the time
-        let patience = Patience { limit: self.within.0.max(EVERY), every: EVERY, stop: task.stop.soft.clone() };
-        let ended = wait(format!("advice that is {}", self.expected()), &patience, || async {
-            let advice = situation::advice(&cluster.nodes, &cluster.absent, observer).await;
-            if self.is_met_by(&advice) { Attempt::Done(advice) } else { Attempt::NotYet(advice.line()) }
-        });
+        let patience = Patience {
+            limit: self.within.0.max(EVERY),
+            every: EVERY,
+            stop: task.stop.soft.clone(),
+        };
+        let ended = wait(
+            format!("advice that is {}", self.expected()),
+            &patience,
+            || async {
+                let advice = situation::advice(&cluster.nodes, &cluster.absent, observer).await;
+                if self.is_met_by(&advice) {
+                    Attempt::Done(advice)
+                } else {
+                    Attempt::NotYet(advice.line())
+                }
+            },
+        );
         match ended.await {
             Ok(advice) => {
-                world.events.note(format!("may the next control plane join? {}", advice.line()));
+                world.events.note(format!(
+                    "may the next control plane join? {}",
+                    advice.line()
+                ));
                 Ok(())
             }
             Err(WaitError::Stopped { .. }) => Err(StepError::Stopped),
@@ -89,12 +110,23 @@ impl RunStep for Advise {
 impl Advise {
     fn expected(&self) -> String {
         let answer = self.is.as_str();
-        self.because.as_ref().map_or_else(|| answer.to_owned(), |text| format!("{answer} because of {text:?}"))
+        self.because.as_ref().map_or_else(
+            || answer.to_owned(),
+            |text| format!("{answer} because of {text:?}"),
+        )
     }
 
     fn is_met_by(&self, advice: &Advice) -> bool {
-        let answer = if self.is == Advised::Yes { Answer::Yes } else { Answer::No };
-        advice.answer == answer && self.because.as_ref().is_none_or(|text| advice.line().contains(text.as_str()))
+        let answer = if self.is == Advised::Yes {
+            Answer::Yes
+        } else {
+            Answer::No
+        };
+        advice.answer == answer
+            && self
+                .because
+                .as_ref()
+                .is_none_or(|text| advice.line().contains(text.as_str()))
     }
 }
 
@@ -107,18 +139,36 @@ mod tests {
     fn only_the_expected_answer_with_the_expected_reason_will_do() {
         let advice = |answer| Advice {
             answer,
-            rules: vec![Finding { rule: "learner-limit", answer, saw: "1 of 1 learners".into(), remedy: None, source: String::new() }],
+            rules: vec![Finding {
+                rule: "learner-limit",
+                answer,
+                saw: "1 of 1 learners".into(),
+                remedy: None,
+                source: String::new(),
+            }],
         };
-        let expected = |is, because: Option<&str>| Advise { is, because: because.map(str::to_owned), within: within() };
+        let expected = |is, because: Option<&str>| Advise {
+            is,
+            because: because.map(str::to_owned),
+            within: within(),
+        };
         for (expected, answer, met) in [
             (expected(Advised::Yes, None), Answer::Yes, true),
             (expected(Advised::Yes, None), Answer::CannotTell, false),
             (expected(Advised::No, None), Answer::CannotTell, false),
             (expected(Advised::No, None), Answer::No, true),
-            (expected(Advised::No, Some("learner-limit")), Answer::No, true),
+            (
+                expected(Advised::No, Some("learner-limit")),
+                Answer::No,
+                true,
+            ),
             (expected(Advised::No, Some("connected")), Answer::No, false),
         ] {
-            assert_eq!(expected.is_met_by(&advice(answer)), met, "{expected:?} {answer:?}");
+            assert_eq!(
+                expected.is_met_by(&advice(answer)),
+                met,
+                "{expected:?} {answer:?}"
+            );
         }
     }
 }

@@ -16,7 +16,11 @@ pub(crate) trait RunStep {
 
     /// What must exist before it can run. Most steps that create or remove nodes need nothing.
     fn needs(&self) -> Needs {
-        if Self::CHANGES_NODES { Needs::Nothing } else { Needs::Nodes }
+        if Self::CHANGES_NODES {
+            Needs::Nothing
+        } else {
+            Needs::Nodes
+        }
     }
 
     /// What it does, in one line for `--dry-run`, logs and reports.
@@ -61,6 +65,10 @@ pub(crate) struct TaskContext<'a> {
 impl<'a> TaskContext<'a> {
     /// For a step outside a workflow.
     pub(crate) fn without_task(stop: &'a Stop) -> Self {
-        Self { index: 0, timeout: FOREVER, stop }
+        Self {
+            index: 0,
+            timeout: FOREVER,
+            stop,
+        }
     }
 }

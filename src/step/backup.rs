@@ -41,7 +41,11 @@ impl RunStep for Backup {
     }
 
     fn describe(&self) -> String {
-        let via = self.via.as_ref().map(|node| format!(" via {node}")).unwrap_or_default();
+        let via = self
+            .via
+            .as_ref()
+            .map(|node| format!(" via {node}"))
+            .unwrap_or_default();
         format!("save etcd's data{via}")
     }
 
@@ -59,10 +63,19 @@ impl RunStep for Backup {
         let began = Stamp::now();
         let from = via(&cluster, self.via.as_ref(), None).await?;
         etcdctl(&from, &["snapshot", "save", SAVED]).await?;
-        from.script(r#"mv "$1" "$2""#, &[SAVED, FILE], MOVE).await.map_err(NodeError::from)?;
+        from.script(r#"mv "$1" "$2""#, &[SAVED, FILE], MOVE)
+            .await
+            .map_err(NodeError::from)?;
         let saved = from.read(FILE).await?;
-        let others: Vec<_> = cluster.control_planes().filter(|node| node.name != from.name).cloned().collect();
-        each("backup", &others, false, task.stop, async |node| Ok(node.write(FILE, 0o600, &saved).await?)).await?;
+        let others: Vec<_> = cluster
+            .control_planes()
+            .filter(|node| node.name != from.name)
+            .cloned()
+            .collect();
+        each("backup", &others, false, task.stop, async |node| {
+            Ok(node.write(FILE, 0o600, &saved).await?)
+        })
+        .await?;
         world.events.worked(Work::Backup, &cluster.name, began);
         Ok(())
     }

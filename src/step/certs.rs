@@ -20,8 +20,7 @@ const BACK: Duration = Duration::from_mins(4);
 
 const RENEW: &str = "kubeadm certs renew all 2>&1";
 /// Stops the containers, which the kubelet starts again.
-const RESTART: &str =
-    "crictl --timeout 1m stop --timeout 10 $(crictl ps --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' -q) 2>&1";
+const RESTART: &str = "crictl --timeout 1m stop --timeout 10 $(crictl ps --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' -q) 2>&1";
 /// Compares the certificates that servers present with the files.
 const COMPARE: &str = r#"cd /etc/kubernetes/pki
 address=$1
@@ -55,13 +54,22 @@ impl RunStep for Certs {
     }
 
     fn describe(&self) -> String {
-        let nodes = self.nodes.as_ref().map(|nodes| format!(" of {nodes}")).unwrap_or_default();
+        let nodes = self
+            .nodes
+            .as_ref()
+            .map(|nodes| format!(" of {nodes}"))
+            .unwrap_or_default();
         format!("renew the certificates{nodes}")
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         let Some(nodes) = &self.nodes else { return };
-        cluster.only_control_planes(nodes, "the kubelet of a worker renews its certificate itself", &at.key("nodes"), findings);
+        cluster.only_control_planes(
+            nodes,
+            "the kubelet of a worker renews its certificate itself",
+            &at.key("nodes"),
+            findings,
+        );
     }
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
@@ -72,25 +80,46 @@ impl RunStep for Certs {
             None => joined.clone(),
         };
         each("certs", &nodes, false, task.stop, async |node| {
-            node.script(RENEW, &[], ASK).await.map_err(NodeError::from)?;
+            node.script(RENEW, &[], ASK)
+                .await
+                .map_err(NodeError::from)?;
             let began = Stamp::now();
-            let publish = |change| world.events.publish(Event::NodeChanged { node: node.name.clone(), change });
+            let publish = |change| {
+                world.events.publish(Event::NodeChanged {
+                    node: node.name.clone(),
+                    change,
+                })
+            };
             publish(NodeChange::EtcdStopped { began });
             let restarted = node.script(RESTART, &[], ASK).await;
             publish(NodeChange::EtcdStarted);
             restarted.map_err(NodeError::from)?;
             world
-                .until(&format!("{} uses its new certificates", node.name), BACK, task.stop, async || {
-                    node.script(COMPARE, &[&node.address.to_string()], ASK).await.map_err(|e| e.to_string())?;
-                    cluster.settled(node).await
-                })
+                .until(
+                    &format!("{} uses its new certificates", node.name),
+                    BACK,
+                    task.stop,
+                    async || {
+                        node.script(COMPARE, &[&node.address.to_string()], ASK)
+                            .await
+                            .map_err(|e| e.to_string())?;
+                        cluster.settled(node).await
+                    },
+                )
                 .await
         })
         .await?;
         let is_old = |node: &&Arc<Node>| !nodes.iter().any(|renewed| renewed.name == node.name);
-        let old: Vec<&str> = joined.iter().filter(is_old).map(|node| node.name.as_str()).collect();
+        let old: Vec<&str> = joined
+            .iter()
+            .filter(is_old)
+            .map(|node| node.name.as_str())
+            .collect();
         if !old.is_empty() {
-            world.events.warn(format!("the certificates were not renewed on {}", old.join(", ")));
+            world.events.warn(format!(
+                "the certificates were not renewed on {}",
+                old.join(", ")
+            ));
         }
         Ok(())
     }

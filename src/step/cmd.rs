@@ -48,17 +48,26 @@ impl RunStep for Cmd {
     }
 
     fn describe(&self) -> String {
-        format!("run {}", shell::short([&self.program].into_iter().chain(&self.args)))
+        format!(
+            "run {}",
+            shell::short([&self.program].into_iter().chain(&self.args))
+        )
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
         // any program may call kubeadm
-        Some(FaultPoints { calls: EtcdCall::ALL, ..FaultPoints::default() })
+        Some(FaultPoints {
+            calls: EtcdCall::ALL,
+            ..FaultPoints::default()
+        })
     }
 
     fn check(&self, at: &Path, _: &mut Shape, findings: &mut Findings<'_>) {
         if self.program.contains(char::is_whitespace) && !self.program.contains('/') {
-            let what = format!("`cmd` must be only a program, but {:?} contains arguments", self.program);
+            let what = format!(
+                "`cmd` must be only a program, but {:?} contains arguments",
+                self.program
+            );
             findings.wrong_with(at, what, "put the arguments into `args: [..]`");
         }
     }
@@ -72,7 +81,12 @@ impl RunStep for Cmd {
                 Pipe::Out => out.piece(&line, more),
                 Pipe::Err => err.piece(&line, more),
             };
-            world.events.publish(Event::Output { index: task.index, node: String::new(), error: pipe == Pipe::Err, line });
+            world.events.publish(Event::Output {
+                index: task.index,
+                node: String::new(),
+                error: pipe == Pipe::Err,
+                line,
+            });
         });
         let ran = ran.await;
         if !ran.leaked.is_empty() {
@@ -82,16 +96,25 @@ impl RunStep for Cmd {
                 redact.apply(&ran.leaked.join(", "))
             ));
         }
-        let what = [&program.program].into_iter().chain(&program.args).cloned().collect::<Vec<_>>().join(" ");
+        let what = [&program.program]
+            .into_iter()
+            .chain(&program.args)
+            .cloned()
+            .collect::<Vec<_>>()
+            .join(" ");
         match ran.end {
             End::NotStarted(why) => Err(StepError::NotStarted { what, why }),
             End::Stopped if ran.left.is_empty() => Err(StepError::Stopped),
             End::Exited(0) if ran.left.is_empty() => Ok(()),
             End::Exited(0) | End::Stopped => {
                 let left = ran.left.join(", ");
-                Err(StepError::Failed(format!("{what} has ended, but these processes of it could not be killed: {left}")))
+                Err(StepError::Failed(format!(
+                    "{what} has ended, but these processes of it could not be killed: {left}"
+                )))
             }
-            end @ (End::Exited(_) | End::Signalled(_)) => Err(StepError::Failed(format!("{}: {end}", redact.apply(&what)))),
+            end @ (End::Exited(_) | End::Signalled(_)) => {
+                Err(StepError::Failed(format!("{}: {end}", redact.apply(&what))))
+            }
         }
     }
 }
@@ -99,14 +122,28 @@ impl RunStep for Cmd {
 impl Cmd {
     /// Adds the artifacts folder, which is only known at run time.
     fn program(&self, world: &World) -> Program {
-        let artifacts = world.artifacts().and_then(|dir| absolute(dir).ok()).map(|dir| dir.display().to_string());
-        let fill = |text: &str| artifacts.as_ref().map_or_else(|| text.to_owned(), |dir| text.replace(ARTIFACTS, dir));
+        let artifacts = world
+            .artifacts()
+            .and_then(|dir| absolute(dir).ok())
+            .map(|dir| dir.display().to_string());
+        let fill = |text: &str| {
+            artifacts
+                .as_ref()
+                .map_or_else(|| text.to_owned(), |dir| text.replace(ARTIFACTS, dir))
+        };
         Program {
             program: fill(&self.program),
             args: self.args.iter().map(|arg| fill(arg)).collect(),
-            dir: self.dir.as_ref().map(|dir| fill(&dir.display().to_string()).into()),
+            dir: self
+                .dir
+                .as_ref()
+                .map(|dir| fill(&dir.display().to_string()).into()),
             // variables from the file come later, so they override this one
-            env: artifacts.iter().map(|dir| ("ARTIFACTS".to_owned(), dir.clone())).chain(world.env.iter().cloned()).collect(),
+            env: artifacts
+                .iter()
+                .map(|dir| ("ARTIFACTS".to_owned(), dir.clone()))
+                .chain(world.env.iter().cloned())
+                .collect(),
             joined: false,
         }
     }

@@ -49,13 +49,19 @@ impl TryFrom<String> for Location {
 
     fn try_from(text: String) -> Result<Self, String> {
         // ./a:/b is a local path
-        let Some((nodes, path)) = text.split_once(':').filter(|(nodes, _)| !nodes.is_empty() && !nodes.contains('/')) else {
+        let Some((nodes, path)) = text
+            .split_once(':')
+            .filter(|(nodes, _)| !nodes.is_empty() && !nodes.contains('/'))
+        else {
             return Ok(Self::Here(text.into()));
         };
-        let picks: Result<Vec<Pick>, String> = nodes.split(',').map(|pick| pick.trim().parse()).collect();
+        let picks: Result<Vec<Pick>, String> =
+            nodes.split(',').map(|pick| pick.trim().parse()).collect();
         match picks {
             Ok(picks) if path.starts_with('/') => Ok(Self::Nodes(Selector(picks), path.to_owned())),
-            Ok(_) => Err(format!("{path:?} is not an absolute path in a node\nhelp: write it as NODES:/PATH, as in cp2:/tmp/h")),
+            Ok(_) => Err(format!(
+                "{path:?} is not an absolute path in a node\nhelp: write it as NODES:/PATH, as in cp2:/tmp/h"
+            )),
             Err(why) if path.starts_with('/') => Err(why),
             Err(_) => Ok(Self::Here(text.into())),
         }
@@ -78,15 +84,30 @@ impl RunStep for Copy {
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         if let Location::Nodes(node, _) = &self.from {
-            let selected = look_up(node, &cluster.topology, Empty::Never, &at.key("from"), findings);
+            let selected = look_up(
+                node,
+                &cluster.topology,
+                Empty::Never,
+                &at.key("from"),
+                findings,
+            );
             if selected.nodes.len() > 1 {
-                let what = format!("{node} selects {} nodes, and their files would replace each other", selected.nodes.len());
+                let what = format!(
+                    "{node} selects {} nodes, and their files would replace each other",
+                    selected.nodes.len()
+                );
                 findings.wrong_with(&at.key("from"), what, "copy from one node in each task");
             }
         }
         match (&self.from, &self.to) {
             (_, Location::Nodes(nodes, _)) => {
-                look_up(nodes, &cluster.topology, Empty::Allowed(self.allow_empty), &at.key("to"), findings);
+                look_up(
+                    nodes,
+                    &cluster.topology,
+                    Empty::Allowed(self.allow_empty),
+                    &at.key("to"),
+                    findings,
+                );
             }
             (Location::Here(_), Location::Here(_)) => {
                 let help = "write the path in nodes as NODES:/PATH, as in cp2:/etc/hosts";
@@ -98,9 +119,12 @@ impl RunStep for Copy {
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
         let cluster = world.cluster()?;
-        let failed = |from: &str, to: &str, why: &dyn fmt::Display| StepError::Failed(format!("cannot copy {from} to {to}: {why}"));
+        let failed = |from: &str, to: &str, why: &dyn fmt::Display| {
+            StepError::Failed(format!("cannot copy {from} to {to}: {why}"))
+        };
         // holds files on their way from one node to others
-        let between = TempDir::new().map_err(|why| failed(&self.from.to_string(), &self.to.to_string(), &why))?;
+        let between = TempDir::new()
+            .map_err(|why| failed(&self.from.to_string(), &self.to.to_string(), &why))?;
         let (from, source) = match &self.from {
             Location::Here(from) => (from.clone(), from.display().to_string()),
             Location::Nodes(node, from) => {
@@ -108,24 +132,38 @@ impl RunStep for Copy {
                 let source = format!("{}:{from}", node.name);
                 let to = match &self.to {
                     Location::Here(to) => to.clone(),
-                    Location::Nodes(..) => between.path().join(path::Path::new(from).file_name().unwrap_or_else(|| "root".as_ref())),
+                    Location::Nodes(..) => between.path().join(
+                        path::Path::new(from)
+                            .file_name()
+                            .unwrap_or_else(|| "root".as_ref()),
+                    ),
                 };
-                let left_out = node.copy_out(from, &to).await.map_err(|why| failed(&source, &self.to.to_string(), &why))?;
+                let left_out = node
+                    .copy_out(from, &to)
+                    .await
+                    .map_err(|why| failed(&source, &self.to.to_string(), &why))?;
                 warn(world, &source, &left_out);
                 (to, source)
             }
         };
-        let Location::Nodes(nodes, to) = &self.to else { return Ok(()) };
+        let Location::Nodes(nodes, to) = &self.to else {
+            return Ok(());
+        };
         let nodes = select(&cluster, nodes, self.allow_empty).await?;
         let copied = each("copy", &nodes, false, task.stop, async |node| {
             let target = format!("{}:{to}", node.name);
-            let left_out = node.copy_in(&from, to).await.map_err(|why| failed(&source, &target, &why))?;
+            let left_out = node
+                .copy_in(&from, to)
+                .await
+                .map_err(|why| failed(&source, &target, &why))?;
             warn(world, &format!("{source} to {target}"), &left_out);
             Ok(())
         })
         .await;
         if let Err(why) = between.close() {
-            world.events.warn(format!("cannot delete the temporary copy of {source}: {why}"));
+            world.events.warn(format!(
+                "cannot delete the temporary copy of {source}: {why}"
+            ));
         }
         copied
     }
@@ -144,10 +182,19 @@ mod tests {
 
     #[test]
     fn nodes_stand_before_an_absolute_path() {
-        for (text, in_nodes) in
-            [("cp2:/etc", true), ("@cp*:/x", true), ("all:/", true), ("./a:/b", false), ("a.txt", false), ("C:x", false)]
-        {
-            assert_eq!(matches!(Location::try_from(text.to_owned()), Ok(Location::Nodes(..))), in_nodes, "{text}");
+        for (text, in_nodes) in [
+            ("cp2:/etc", true),
+            ("@cp*:/x", true),
+            ("all:/", true),
+            ("./a:/b", false),
+            ("a.txt", false),
+            ("C:x", false),
+        ] {
+            assert_eq!(
+                matches!(Location::try_from(text.to_owned()), Ok(Location::Nodes(..))),
+                in_nodes,
+                "{text}"
+            );
         }
         for text in ["nobody:/etc", "cp2:tmp/h"] {
             assert!(Location::try_from(text.to_owned()).is_err(), "{text}");

@@ -50,7 +50,10 @@ pub async fn create(world: &mut World, stop: &Stop) -> Result<Arc<Cluster>> {
     let cluster = Arc::new(cluster::create(&world.creation(&world.topology, stop)).await?);
     // The image has no version label, so a node is asked. The version is kept after the cluster is deleted.
     if !cluster.is_etcd_alone() {
-        world.images.kubernetes.get_or_insert_with(|| cluster.kubernetes.clone());
+        world
+            .images
+            .kubernetes
+            .get_or_insert_with(|| cluster.kubernetes.clone());
     }
     world.cluster = Some(cluster.clone());
     Ok(cluster)

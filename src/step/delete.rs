@@ -51,7 +51,19 @@ pub async fn delete(world: &mut World, stop: &Stop) -> Result<()> {
     (world.cluster, world.management) = (None, None);
     let labels = [format!("{}={}", label::RUN, world.run)];
     let gone = cluster::remove(world.runtime.as_ref(), &labels, world.removal, &stop.hard).await;
-    world.events.worked(Work::Delete, &world.topology.name, began);
-    world.events.publish(Event::Cleaned { removed: gone.removed, left: gone.left.clone() });
-    if gone.left.is_empty() { Ok(()) } else { Err(StepError::Failed(format!("could not remove {}", gone.left.join("; ")))) }
+    world
+        .events
+        .worked(Work::Delete, &world.topology.name, began);
+    world.events.publish(Event::Cleaned {
+        removed: gone.removed,
+        left: gone.left.clone(),
+    });
+    if gone.left.is_empty() {
+        Ok(())
+    } else {
+        Err(StepError::Failed(format!(
+            "could not remove {}",
+            gone.left.join("; ")
+        )))
+    }
 }

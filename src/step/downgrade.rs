@@ -67,7 +67,11 @@ impl RunStep for Downgrade {
     }
 
     fn describe(&self) -> String {
-        let nodes = self.nodes.as_ref().map(|nodes| format!(" of {nodes}")).unwrap_or_default();
+        let nodes = self
+            .nodes
+            .as_ref()
+            .map(|nodes| format!(" of {nodes}"))
+            .unwrap_or_default();
         if self.cancel {
             format!("cancel the downgrade, start etcd{nodes} as {}", self.to)
         } else {
@@ -82,34 +86,73 @@ impl RunStep for Downgrade {
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         let is_alone = cluster.topology.is_etcd_alone();
         let Some(to) = etcd_version(&self.to) else {
-            return findings.wrong_with(&at.key("to"), format!("{:?} is not a version of etcd", self.to), "write it as in 3.6.16");
+            return findings.wrong_with(
+                &at.key("to"),
+                format!("{:?} is not a version of etcd", self.to),
+                "write it as in 3.6.16",
+            );
         };
         if !is_alone && (to.major, to.minor) < (3, 6) {
-            let what = format!("etcd {to} does not know the flags in kubeadm's manifest, which are for 3.6 or newer");
-            return findings.wrong_with(&at.key("to"), what, "try this with etcd alone: `cluster: {etcd: {members: 3}}`");
+            let what = format!(
+                "etcd {to} does not know the flags in kubeadm's manifest, which are for 3.6 or newer"
+            );
+            return findings.wrong_with(
+                &at.key("to"),
+                what,
+                "try this with etcd alone: `cluster: {etcd: {members: 3}}`",
+            );
         }
-        if !is_alone && !cluster.etcd.iter().any(|version| version.is_empty() || *version == to.to_string()) {
+        if !is_alone
+            && !cluster
+                .etcd
+                .iter()
+                .any(|version| version.is_empty() || *version == to.to_string())
+        {
             let what = format!("the nodes do not have the image of etcd {to} at this point");
-            let help = "start the cluster with this version and `upgrade` it, or try this with etcd alone";
+            let help =
+                "start the cluster with this version and `upgrade` it, or try this with etcd alone";
             return findings.wrong_with(&at.key("to"), what, help);
         }
-        let running = cluster.etcd.last().and_then(|version| etcd_version(version));
-        if let Some(running) = running.as_ref().filter(|running| self.cancel && to.minor < running.minor) {
-            let what = format!("`cancel` takes the members back to the version before the downgrade, but {to} is older than {running}");
-            return findings.wrong_with(&at.key("to"), what, format!("write `to: {running}`, or remove `cancel`"));
+        let running = cluster
+            .etcd
+            .last()
+            .and_then(|version| etcd_version(version));
+        if let Some(running) = running
+            .as_ref()
+            .filter(|running| self.cancel && to.minor < running.minor)
+        {
+            let what = format!(
+                "`cancel` takes the members back to the version before the downgrade, but {to} is older than {running}"
+            );
+            return findings.wrong_with(
+                &at.key("to"),
+                what,
+                format!("write `to: {running}`, or remove `cancel`"),
+            );
         }
         if let Some(running) = running.filter(|_| !self.cancel) {
             if (running.major, running.minor) < (3, 6) {
-                return findings.wrong(&at.key("to"), format!("etcd {running} cannot be downgraded; this came with 3.6"));
+                return findings.wrong(
+                    &at.key("to"),
+                    format!("etcd {running} cannot be downgraded; this came with 3.6"),
+                );
             }
             if to.minor + 1 != running.minor {
-                let what = format!("etcd {running} can be downgraded to 3.{}, and not to {to}", running.minor - 1);
-                let help =
-                    if to < running { "add a `downgrade` to that version before it" } else { "to undo a downgrade, use `cancel: true`" };
+                let what = format!(
+                    "etcd {running} can be downgraded to 3.{}, and not to {to}",
+                    running.minor - 1
+                );
+                let help = if to < running {
+                    "add a `downgrade` to that version before it"
+                } else {
+                    "to undo a downgrade, use `cancel: true`"
+                };
                 return findings.wrong_with(&at.key("to"), what, help);
             }
         }
-        let Some(nodes) = &self.nodes else { return cluster.etcd.push(to.to_string()) };
+        let Some(nodes) = &self.nodes else {
+            return cluster.etcd.push(to.to_string());
+        };
         let at = at.key("nodes");
         if look_up(nodes, &cluster.topology, Empty::Never, &at, findings).workers() > 0 {
             findings.wrong_with(&at, "workers have no etcd", "select control planes only");
@@ -121,12 +164,20 @@ impl RunStep for Downgrade {
         let to = self.version();
         let all = voters(&cluster).await?;
         // 3.5 does not answer such requests
-        let via = all.iter().max_by_key(|(_, status)| Version::parse(&status.version).ok());
-        let via = &via.ok_or_else(|| StepError::Failed("there is no member".into()))?.0;
+        let via = all
+            .iter()
+            .max_by_key(|(_, status)| Version::parse(&status.version).ok());
+        let via = &via
+            .ok_or_else(|| StepError::Failed("there is no member".into()))?
+            .0;
         if self.cancel {
             etcdctl(via, &["downgrade", "cancel"]).await?;
         }
-        let mut nodes: Vec<Arc<Node>> = all.iter().filter(|(_, status)| status.version != to).map(|(node, _)| node.clone()).collect();
+        let mut nodes: Vec<Arc<Node>> = all
+            .iter()
+            .filter(|(_, status)| status.version != to)
+            .map(|(node, _)| node.clone())
+            .collect();
         if nodes.is_empty() {
             world.events.note(format!("all members run {to} already"));
             return Ok(());
@@ -140,7 +191,9 @@ impl RunStep for Downgrade {
         if !cluster.is_etcd_alone() {
             for node in &nodes {
                 let there = node.script(HAS_IMAGE, &[&tag], ASK).await;
-                there.map_err(|e| StepError::Failed(format!("etcd of {} cannot be {to}: {e}", node.name)))?;
+                there.map_err(|e| {
+                    StepError::Failed(format!("etcd of {} cannot be {to}: {e}", node.name))
+                })?;
             }
         }
         let minor = to.rsplit_once('.').map_or(to, |(minor, _)| minor);
@@ -159,16 +212,29 @@ impl RunStep for Downgrade {
         after.etcd_tag = Some(tag);
         world.cluster = Some(Arc::new(after));
         // the leader last, so that it changes once
-        nodes.sort_by_key(|node| all.iter().any(|(other, status)| status.leader == status.id && other.name == node.name));
+        nodes.sort_by_key(|node| {
+            all.iter()
+                .any(|(other, status)| status.leader == status.id && other.name == node.name)
+        });
         for node in &nodes {
             let began = Stamp::now();
-            world.events.publish(Event::NodeChanged { node: node.name.clone(), change: NodeChange::EtcdStopped { began } });
+            world.events.publish(Event::NodeChanged {
+                node: node.name.clone(),
+                change: NodeChange::EtcdStopped { began },
+            });
             let swapped = self.swap(world, node, task.stop).await;
-            world.events.publish(Event::NodeChanged { node: node.name.clone(), change: NodeChange::EtcdStarted });
+            world.events.publish(Event::NodeChanged {
+                node: node.name.clone(),
+                change: NodeChange::EtcdStarted,
+            });
             swapped?;
         }
         // until then, etcd refuses another downgrade
-        if self.cancel && nodes.len() == outdated { converted(world, &all, minor, task.stop).await } else { Ok(()) }
+        if self.cancel && nodes.len() == outdated {
+            converted(world, &all, minor, task.stop).await
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -186,7 +252,9 @@ impl Downgrade {
             replace(world, node, to).await?;
             again(world, node, stop).await?;
         } else {
-            node.script(SET_MANIFEST, &[&etcd_tag(to)], ASK).await.map_err(NodeError::from)?;
+            node.script(SET_MANIFEST, &[&etcd_tag(to)], ASK)
+                .await
+                .map_err(NodeError::from)?;
         }
         let what = format!("etcd of {} runs {to}", node.name);
         let runs = async || match status(node).await? {
@@ -203,13 +271,25 @@ type Voter = (Arc<Node>, MemberStatus);
 
 /// All nodes with a member.
 async fn voters(cluster: &Cluster) -> Result<Vec<Voter>> {
-    let members = members(&*via(cluster, None, None).await?).await.map_err(StepError::Failed)?;
+    let members = members(&*via(cluster, None, None).await?)
+        .await
+        .map_err(StepError::Failed)?;
     if let Some(learner) = members.iter().find(|member| member.learner) {
-        return Err(StepError::Failed(format!("member {} is a learner; promote or remove it before a downgrade", learner.id)));
+        return Err(StepError::Failed(format!(
+            "member {} is a learner; promote or remove it before a downgrade",
+            learner.id
+        )));
     }
     let mut all = Vec::new();
-    for node in cluster.with_member().filter(|node| Member::of_node(&members, &node.name, node.address).is_some_and(Member::started)) {
-        let refused = |why: String| StepError::Failed(format!("a downgrade needs all members, but etcd of {}: {why}", node.name));
+    for node in cluster.with_member().filter(|node| {
+        Member::of_node(&members, &node.name, node.address).is_some_and(Member::started)
+    }) {
+        let refused = |why: String| {
+            StepError::Failed(format!(
+                "a downgrade needs all members, but etcd of {}: {why}",
+                node.name
+            ))
+        };
         all.push((node.clone(), status(node).await.map_err(refused)?));
     }
     Ok(all)
@@ -218,7 +298,10 @@ async fn voters(cluster: &Cluster) -> Result<Vec<Voter>> {
 /// Has an earlier task enabled this downgrade?
 async fn is_under_way(node: &Node, minor: &str) -> Result<bool> {
     let info = &own_status(node).await?["downgradeInfo"];
-    Ok(info["enabled"] == true && info["targetVersion"].as_str().is_some_and(|target| target.starts_with(minor)))
+    Ok(info["enabled"] == true
+        && info["targetVersion"]
+            .as_str()
+            .is_some_and(|target| target.starts_with(minor)))
 }
 
 /// Waits until all members keep their data in this version's format.
@@ -228,8 +311,14 @@ async fn converted(world: &World, all: &[Voter], minor: &str, stop: &Stop) -> Re
         for (node, _) in all {
             let status = own_status(node).await.map_err(|e| e.to_string())?;
             // 3.5 does not report it
-            if status["storageVersion"].as_str().is_some_and(|version| !version.starts_with(minor)) {
-                return Err(format!("{} has the format of {}", node.name, status["storageVersion"]));
+            if status["storageVersion"]
+                .as_str()
+                .is_some_and(|version| !version.starts_with(minor))
+            {
+                return Err(format!(
+                    "{} has the format of {}",
+                    node.name, status["storageVersion"]
+                ));
             }
         }
         Ok(())
@@ -240,6 +329,9 @@ async fn converted(world: &World, all: &[Voter], minor: &str, stop: &Stop) -> Re
 /// What `etcdctl endpoint status` reports of a node's own member.
 async fn own_status(node: &Node) -> Result<Value> {
     let said = etcdctl(node, &["endpoint", "status", "--write-out", "json"]).await?;
-    let status: Option<Value> = said.lines().find_map(|line| serde_json::from_str::<Value>(line).ok()).map(|all| all[0]["Status"].clone());
+    let status: Option<Value> = said
+        .lines()
+        .find_map(|line| serde_json::from_str::<Value>(line).ok())
+        .map(|all| all[0]["Status"].clone());
     status.ok_or_else(|| StepError::Failed(format!("etcdctl on {}: {}", node.name, said.trim())))
 }

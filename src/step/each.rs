@@ -39,6 +39,11 @@ pub(super) async fn each(
     match (failures.len(), nodes.len()) {
         (0, _) => Ok(()),
         (1, 1) => Err(failures.remove(0)),
-        (_, of) => Err(StepError::Nodes { step, failures, of, untried }),
+        (_, of) => Err(StepError::Nodes {
+            step,
+            failures,
+            of,
+            untried,
+        }),
     }
 }

@@ -93,23 +93,51 @@ impl StepError {
     /// The errors that this one consists of: one for each node on which the step failed, or itself.
     pub fn failures(&self) -> Vec<StepFailure> {
         let (headline, each) = match self {
-            Self::Joins { failures, of } => (format!("{} of {of} nodes did not join", failures.len()), failures),
-            Self::Nodes { step, failures, of, .. } => (format!("{step} failed on {} of {of} nodes", failures.len()), failures),
-            _ => return vec![StepFailure { node: self.kubeadm_node(), reason: self.to_string() }],
+            Self::Joins { failures, of } => (
+                format!("{} of {of} nodes did not join", failures.len()),
+                failures,
+            ),
+            Self::Nodes {
+                step, failures, of, ..
+            } => (
+                format!("{step} failed on {} of {of} nodes", failures.len()),
+                failures,
+            ),
+            _ => {
+                return vec![StepFailure {
+                    node: self.kubeadm_node(),
+                    reason: self.to_string(),
+                }];
+            }
         };
-        each.iter().map(|error| StepFailure { node: error.kubeadm_node(), reason: format!("{headline}: {error}") }).collect()
+        each.iter()
+            .map(|error| StepFailure {
+                node: error.kubeadm_node(),
+                reason: format!("{headline}: {error}"),
+            })
+            .collect()
     }
 
     /// The node on which kubeadm failed, if that is the error.
     fn kubeadm_node(&self) -> Option<String> {
-        if let Self::Kubeadm(KubeadmError::Failed { node, .. }) = self { Some(node.clone()) } else { None }
+        if let Self::Kubeadm(KubeadmError::Failed { node, .. }) = self {
+            Some(node.clone())
+        } else {
+            None
+        }
     }
 }
 
 fn not_tried(untried: &[String]) -> String {
-    if untried.is_empty() { String::new() } else { format!("\n  not tried: {}", untried.join(", ")) }
+    if untried.is_empty() {
+        String::new()
+    } else {
+        format!("\n  not tried: {}", untried.join(", "))
+    }
 }
 
 fn list(failures: &[StepError]) -> String {
-    failures.iter().fold(String::new(), |text, failure| text + "\n  " + &failure.to_string())
+    failures.iter().fold(String::new(), |text, failure| {
+        text + "\n  " + &failure.to_string()
+    })
 }

@@ -77,61 +77,114 @@ impl RunStep for Exec {
     fn describe(&self) -> String {
         let what = match &self.command {
             Command::Command(words) => shell::short(words),
-            Command::Script(script) if script.lines().count() == 1 => "a script of 1 line".to_owned(),
+            Command::Script(script) if script.lines().count() == 1 => {
+                "a script of 1 line".to_owned()
+            }
             Command::Script(script) => format!("a script of {} lines", script.lines().count()),
         };
-        let code = if self.exit_code == 0 { String::new() } else { format!(", exit code {} expected", self.exit_code) };
+        let code = if self.exit_code == 0 {
+            String::new()
+        } else {
+            format!(", exit code {} expected", self.exit_code)
+        };
         format!("run {what} in {}{code}", self.nodes)
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
         // any program may call kubeadm
-        Some(FaultPoints { calls: EtcdCall::ALL, ..FaultPoints::default() })
+        Some(FaultPoints {
+            calls: EtcdCall::ALL,
+            ..FaultPoints::default()
+        })
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        look_up(&self.nodes, &cluster.topology, Empty::Allowed(self.allow_empty), &at.key("nodes"), findings);
+        look_up(
+            &self.nodes,
+            &cluster.topology,
+            Empty::Allowed(self.allow_empty),
+            &at.key("nodes"),
+            findings,
+        );
     }
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
         let cluster = world.cluster()?;
         let nodes = select(&cluster, &self.nodes, self.allow_empty).await?;
         let redact = world.redactor();
-        each("exec", &nodes, self.parallel, task.stop, async |node| self.run_on(node, world, task, &redact).await).await
+        each("exec", &nodes, self.parallel, task.stop, async |node| {
+            self.run_on(node, world, task, &redact).await
+        })
+        .await
     }
 }
 
 impl Exec {
-    async fn run_on(&self, node: &Node, world: &World, task: &TaskContext<'_>, redact: &Redactor) -> Result<()> {
+    async fn run_on(
+        &self,
+        node: &Node,
+        world: &World,
+        task: &TaskContext<'_>,
+        redact: &Redactor,
+    ) -> Result<()> {
         let (argv, what) = match &self.command {
-            Command::Command(argv) => (argv.clone(), format!("{} on {}", redact.apply(&argv.join(" ")), node.name)),
-            Command::Script(script) => {
-                (["bash", "-euo", "pipefail", "-c", script].map(str::to_owned).into(), format!("the script on {}", node.name))
-            }
+            Command::Command(argv) => (
+                argv.clone(),
+                format!("{} on {}", redact.apply(&argv.join(" ")), node.name),
+            ),
+            Command::Script(script) => (
+                ["bash", "-euo", "pipefail", "-c", script]
+                    .map(str::to_owned)
+                    .into(),
+                format!("the script on {}", node.name),
+            ),
         };
         let program = argv.first().cloned().unwrap_or_default();
-        let env = self.env.0.iter().map(|(name, value)| (name.clone(), value.0.clone())).collect();
+        let env = self
+            .env
+            .0
+            .iter()
+            .map(|(name, value)| (name.clone(), value.0.clone()))
+            .collect();
         let mut process = node.command(argv, env);
         let (mut out, mut err) = (redact.lines(), redact.lines());
         let mut search = Search::new(self.output.as_ref());
         let how = loop {
-            let Some(output) = process.next_or_stop(task.stop).await else { return Err(StepError::Stopped) };
+            let Some(output) = process.next_or_stop(task.stop).await else {
+                return Err(StepError::Stopped);
+            };
             match output {
-                Ok(Output::Line { pipe, text, more, .. }) => {
+                Ok(Output::Line {
+                    pipe, text, more, ..
+                }) => {
                     search.line(&text, more);
                     let line = match pipe {
                         Pipe::Out => out.piece(&text, more),
                         Pipe::Err => err.piece(&text, more),
                     };
-                    world.events.publish(Event::Output { index: task.index, node: node.name.clone(), error: pipe == Pipe::Err, line });
+                    world.events.publish(Event::Output {
+                        index: task.index,
+                        node: node.name.clone(),
+                        error: pipe == Pipe::Err,
+                        line,
+                    });
                 }
-                Ok(Output::Exited { .. }) if process.is_stopped() => return Err(StepError::Stopped),
-                Ok(Output::Exited { code: Some(code), .. }) => {
+                Ok(Output::Exited { .. }) if process.is_stopped() => {
+                    return Err(StepError::Stopped);
+                }
+                Ok(Output::Exited {
+                    code: Some(code), ..
+                }) => {
                     break (code != i32::from(self.exit_code)).then(|| format!("exit code {code}"));
                 }
-                Ok(Output::Exited { code: None, signal }) => break Some(format!("killed by signal {}", signal.unwrap_or(0))),
+                Ok(Output::Exited { code: None, signal }) => {
+                    break Some(format!("killed by signal {}", signal.unwrap_or(0)));
+                }
                 Err(AgentError::Refused { why, .. }) => {
-                    let why = why.strip_prefix(&format!("cannot start {program}: ")).unwrap_or(&why).to_owned();
+                    let why = why
+                        .strip_prefix(&format!("cannot start {program}: "))
+                        .unwrap_or(&why)
+                        .to_owned();
                     return Err(StepError::NotStarted { what, why });
                 }
                 Err(e @ (AgentError::Lost { .. } | AgentError::Late { .. })) => {
@@ -139,9 +192,24 @@ impl Exec {
                 }
             }
         };
-        let expected = |how: String| if self.exit_code == 0 { how } else { format!("{how}, expected {}", self.exit_code) };
-        let how = how.map(expected).into_iter().chain(search.wrong()).collect::<Vec<_>>().join("; ");
-        if how.is_empty() { Ok(()) } else { Err(StepError::Failed(format!("{what}: {how}"))) }
+        let expected = |how: String| {
+            if self.exit_code == 0 {
+                how
+            } else {
+                format!("{how}, expected {}", self.exit_code)
+            }
+        };
+        let how = how
+            .map(expected)
+            .into_iter()
+            .chain(search.wrong())
+            .collect::<Vec<_>>()
+            .join("; ");
+        if how.is_empty() {
+            Ok(())
+        } else {
+            Err(StepError::Failed(format!("{what}: {how}")))
+        }
     }
 }
 
@@ -155,9 +223,15 @@ struct Search<'a> {
 
 impl<'a> Search<'a> {
     fn new(wanted: Option<&'a OutputWanted>) -> Self {
-        let lists = wanted.into_iter().flat_map(|wanted| [(&wanted.contains, true), (&wanted.lacks, false)]);
-        let texts = lists.flat_map(|(list, wanted)| list.iter().map(move |text| (text.as_str(), wanted, false)));
-        Self { texts: texts.collect(), before: String::new() }
+        let lists = wanted
+            .into_iter()
+            .flat_map(|wanted| [(&wanted.contains, true), (&wanted.lacks, false)]);
+        let texts = lists
+            .flat_map(|(list, wanted)| list.iter().map(move |text| (text.as_str(), wanted, false)));
+        Self {
+            texts: texts.collect(),
+            before: String::new(),
+        }
     }
 
     fn line(&mut self, line: &str, more: bool) {
@@ -170,14 +244,26 @@ impl<'a> Search<'a> {
             *found |= self.before.contains(*text);
             longest = longest.max(text.len());
         }
-        let cut = self.before.floor_char_boundary(self.before.len().saturating_sub(longest));
+        let cut = self
+            .before
+            .floor_char_boundary(self.before.len().saturating_sub(longest));
         self.before.drain(..cut);
     }
 
     /// The requirements that are not met.
     fn wrong(&self) -> Vec<String> {
-        let wrong = self.texts.iter().filter(|(_, wanted, found)| wanted != found);
-        wrong.map(|(text, wanted, _)| format!("its output {} {text:?}", if *wanted { "lacks" } else { "contains" })).collect()
+        let wrong = self
+            .texts
+            .iter()
+            .filter(|(_, wanted, found)| wanted != found);
+        wrong
+            .map(|(text, wanted, _)| {
+                format!(
+                    "its output {} {text:?}",
+                    if *wanted { "lacks" } else { "contains" }
+                )
+            })
+            .collect()
     }
 }
 
@@ -187,7 +273,10 @@ mod tests {
 
     fn wrong(contains: &[&str], lacks: &[&str], lines: &[&str]) -> Vec<String> {
         let owned = |all: &[&str]| all.iter().map(|text| (*text).to_owned()).collect();
-        let wanted = OutputWanted { contains: owned(contains), lacks: owned(lacks) };
+        let wanted = OutputWanted {
+            contains: owned(contains),
+            lacks: owned(lacks),
+        };
         let mut search = Search::new(Some(&wanted));
         for line in lines {
             search.line(line, false);
@@ -197,7 +286,10 @@ mod tests {
 
     #[test]
     fn a_text_is_found_where_a_long_line_was_cut() {
-        let wanted = OutputWanted { contains: vec!["across the cut".into()], lacks: vec!["the\ncut".into()] };
+        let wanted = OutputWanted {
+            contains: vec!["across the cut".into()],
+            lacks: vec!["the\ncut".into()],
+        };
         let mut search = Search::new(Some(&wanted));
         search.line("it lies across the", true);
         search.line(" cut, all of it", false);
@@ -207,14 +299,26 @@ mod tests {
     #[test]
     fn texts_are_found_in_and_over_lines_wherever_they_stand() {
         let lines = ["first ä", "second", "third"];
-        assert_eq!(wrong(&["irst", "ä\nsec", "third"], &["fourth"], &lines), [""; 0]);
-        assert_eq!(wrong(&["fourth"], &["second\nthi"], &lines), ["its output lacks \"fourth\"", "its output contains \"second\\nthi\""]);
+        assert_eq!(
+            wrong(&["irst", "ä\nsec", "third"], &["fourth"], &lines),
+            [""; 0]
+        );
+        assert_eq!(
+            wrong(&["fourth"], &["second\nthi"], &lines),
+            [
+                "its output lacks \"fourth\"",
+                "its output contains \"second\\nthi\""
+            ]
+        );
         assert_eq!(wrong(&["x"], &["x"], &[]), ["its output lacks \"x\""]);
     }
 
     #[test]
     fn an_early_text_is_not_forgotten_and_little_is_kept() {
-        let wanted = OutputWanted { contains: vec!["early".into()], lacks: Vec::new() };
+        let wanted = OutputWanted {
+            contains: vec!["early".into()],
+            lacks: Vec::new(),
+        };
         let mut search = Search::new(Some(&wanted));
         search.line("early", false);
         for _ in 0..1000 {

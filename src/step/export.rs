@@ -25,7 +25,10 @@ pub struct Export {
 
 impl RunStep for Export {
     fn describe(&self) -> String {
-        let to = self.to.as_ref().map_or_else(|| "the artifacts".to_owned(), |to| to.display().to_string());
+        let to = self
+            .to
+            .as_ref()
+            .map_or_else(|| "the artifacts".to_owned(), |to| to.display().to_string());
         format!("write the nodes' logs to {to}")
     }
 
@@ -35,14 +38,23 @@ impl RunStep for Export {
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
         let cluster = world.cluster()?;
-        let dir = self.to.as_ref().or(world.logs.as_ref()).ok_or(StepError::NoFolder)?;
+        let dir = self
+            .to
+            .as_ref()
+            .or(world.logs.as_ref())
+            .ok_or(StepError::NoFolder)?;
         let missing = tokio::select! {
             missing = cluster.export_logs(dir) => missing,
             () = task.stop.soft.cancelled() => return Err(StepError::Stopped),
         };
-        world.events.note(format!("logs of the nodes are in {}", dir.display()));
+        world
+            .events
+            .note(format!("logs of the nodes are in {}", dir.display()));
         if !missing.is_empty() {
-            world.events.warn(format!("some logs could not be read: {}", missing.join("; ")));
+            world.events.warn(format!(
+                "some logs could not be read: {}",
+                missing.join("; ")
+            ));
         }
         Ok(())
     }

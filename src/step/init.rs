@@ -6,7 +6,9 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::member::found;
-use super::{Commands, Result, RunStep, Shape, StepError, TaskContext, World, create, init_documents};
+use super::{
+    Commands, Result, RunStep, Shape, StepError, TaskContext, World, create, init_documents,
+};
 use crate::agent::Call;
 use crate::cluster::observe::Pace;
 use crate::cluster::{Cluster, FIRST, Topology};
@@ -42,12 +44,20 @@ impl RunStep for Init {
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints { phases: true, kubeadm_on: Some([FIRST].into()), ..FaultPoints::default() })
+        Some(FaultPoints {
+            phases: true,
+            kubeadm_on: Some([FIRST].into()),
+            ..FaultPoints::default()
+        })
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         if cluster.initialized {
-            findings.wrong_with(at, "the cluster is initialized already", "remove this task, or add one with `delete` before it");
+            findings.wrong_with(
+                at,
+                "the cluster is initialized already",
+                "remove this task, or add one with `delete` before it",
+            );
         }
         (cluster.created, cluster.initialized) = (true, true);
         cluster.join(&[FIRST].into());
@@ -70,20 +80,39 @@ impl RunStep for Init {
         // kubeadm connects to its own API server through the load balancer, so the node must be added while kubeadm is still running.
         let upload = world.kubeadm_overrides.copy_certs == CopyCerts::Auto;
         let run = async {
-            for (command, args) in phases::init(world.kubeadm_overrides.phases, upload, cluster.external_etcd.is_none()) {
+            for (command, args) in phases::init(
+                world.kubeadm_overrides.phases,
+                upload,
+                cluster.external_etcd.is_none(),
+            ) {
                 if command == phases::WANTS_API_SERVER {
                     cluster.admit(first, &commands.patience()).await?;
                 }
-                commands.kubeadm.run(first, command, &document, args).await?;
+                commands
+                    .kubeadm
+                    .run(first, command, &document, args)
+                    .await?;
             }
             Ok::<_, StepError>(())
         };
         let run = async { run.await.inspect_err(|_| both.soft.cancel()) };
-        let patience = Patience { limit: FOREVER, ..commands.patience() };
-        let admit = async { cluster.admit(first, &patience).await.inspect_err(|_| both.soft.cancel()) };
+        let patience = Patience {
+            limit: FOREVER,
+            ..commands.patience()
+        };
+        let admit = async {
+            cluster
+                .admit(first, &patience)
+                .await
+                .inspect_err(|_| both.soft.cancel())
+        };
         match tokio::join!(run, admit) {
             // kubeadm was only waiting for the load balancer, so the load balancer's error is the cause
-            (Err(StepError::Kubeadm(KubeadmError::Stopped { .. })), Err(why)) if !stop.soft.is_cancelled() => return Err(why.into()),
+            (Err(StepError::Kubeadm(KubeadmError::Stopped { .. })), Err(why))
+                if !stop.soft.is_cancelled() =>
+            {
+                return Err(why.into());
+            }
             (ran, admitted) => {
                 ran?;
                 admitted?;
@@ -106,23 +135,37 @@ pub(super) async fn initialized(world: &mut World, cluster: &Cluster, stop: &Sto
 
 /// Writes the preload if the workflow has one, and starts joinder's own clients.
 async fn load(world: &mut World, cluster: &Cluster, stop: &Stop) -> Result<()> {
-    let Some(load) = world.load else { return Ok(()) };
+    let Some(load) = world.load else {
+        return Ok(());
+    };
     let prefix = Pace::prefix(&world.run);
     if let Some(size) = load.preload {
         let began = Stamp::now();
         let first = cluster.first();
         let agent = first.agent();
-        let call = Call::Preload { etcd: Pace::access(first), prefix: format!("{prefix}preload/"), bytes: size.0 };
+        let call = Call::Preload {
+            etcd: Pace::access(first),
+            prefix: format!("{prefix}preload/"),
+            bytes: size.0,
+        };
         let put = tokio::select! {
             () = stop.soft.cancelled() => return Err(StepError::Stopped),
             put = agent.ask(call, PRELOAD) => put,
         };
         put.map_err(|e| StepError::Failed(format!("cannot put {size} into etcd's store: {e}")))?;
-        world.events.note(format!("put {size} into etcd's store in {}", human(Stamp::now().since(began))));
+        world.events.note(format!(
+            "put {size} into etcd's store in {}",
+            human(Stamp::now().since(began))
+        ));
     }
     let value_size = usize::try_from(load.value().0).unwrap_or(usize::MAX);
     if let Some(observer) = &mut world.observer {
-        observer.load(Pace { writes: load.writes(), reads: load.reads(), value_size, run: world.run.clone() });
+        observer.load(Pace {
+            writes: load.writes(),
+            reads: load.reads(),
+            value_size,
+            run: world.run.clone(),
+        });
     }
     Ok(())
 }

@@ -50,46 +50,89 @@ impl RunStep for Repair {
     }
 
     fn describe(&self) -> String {
-        let nodes = self.nodes.as_ref().map(|nodes| format!(" of {nodes}")).unwrap_or_default();
+        let nodes = self
+            .nodes
+            .as_ref()
+            .map(|nodes| format!(" of {nodes}"))
+            .unwrap_or_default();
         format!("remove the remains of failed joins{nodes}")
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints { calls: EtcdCall::ALL, phases: true, kubeadm_on: None })
+        Some(FaultPoints {
+            calls: EtcdCall::ALL,
+            phases: true,
+            kubeadm_on: None,
+        })
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         let selected = match &self.nodes {
-            Some(nodes) => look_up(nodes, &cluster.topology, Empty::Allowed(self.allow_empty), &at.key("nodes"), findings),
+            Some(nodes) => look_up(
+                nodes,
+                &cluster.topology,
+                Empty::Allowed(self.allow_empty),
+                &at.key("nodes"),
+                findings,
+            ),
             None => cluster.topology.selected(&Selector::all()),
         };
-        cluster.joined.retain(|node| *node == FIRST || !selected.nodes.contains(node));
+        cluster
+            .joined
+            .retain(|node| *node == FIRST || !selected.nodes.contains(node));
     }
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
         let cluster = world.cluster()?;
-        let failed = |node: &Node| world.observer.as_ref().is_some_and(|observer| observer.look(|state| state.join_failed(&node.name)));
+        let failed = |node: &Node| {
+            world
+                .observer
+                .as_ref()
+                .is_some_and(|observer| observer.look(|state| state.join_failed(&node.name)))
+        };
         let nodes = match &self.nodes {
             Some(selector) => select(&cluster, selector, self.allow_empty).await?,
-            None => cluster.nodes.iter().filter(|node| failed(node)).cloned().collect(),
+            None => cluster
+                .nodes
+                .iter()
+                .filter(|node| failed(node))
+                .cloned()
+                .collect(),
         };
-        let (broken, fine): (Vec<Arc<Node>>, Vec<Arc<Node>>) = nodes.into_iter().partition(|node| failed(node));
+        let (broken, fine): (Vec<Arc<Node>>, Vec<Arc<Node>>) =
+            nodes.into_iter().partition(|node| failed(node));
         for node in fine {
-            world.events.note(format!("nothing to repair on {}: its last join did not fail", node.name));
+            world.events.note(format!(
+                "nothing to repair on {}: its last join did not fail",
+                node.name
+            ));
         }
-        each("repair", &broken, false, task.stop, async |node| one(world, &cluster, node, task.stop).await).await?;
+        each("repair", &broken, false, task.stop, async |node| {
+            one(world, &cluster, node, task.stop).await
+        })
+        .await?;
         if self.nodes.is_none() && broken.len() + nobodys(world, &cluster, task.stop).await? == 0 {
-            world.events.note("nothing to repair: no failed joins and no orphaned learners");
+            world
+                .events
+                .note("nothing to repair: no failed joins and no orphaned learners");
         }
         Ok(())
     }
 }
 
 /// Removes a node's member from etcd and its Node object, and resets it if it runs.
-pub(super) async fn one(world: &World, cluster: &Arc<Cluster>, node: &Node, stop: &Stop) -> Result<()> {
+pub(super) async fn one(
+    world: &World,
+    cluster: &Arc<Cluster>,
+    node: &Node,
+    stop: &Stop,
+) -> Result<()> {
     if node.role == Role::Worker {
         reset::alone(world, cluster, node, stop).await?;
-        world.events.note(format!("repaired {}: kubeadm reset; a worker leaves nothing in etcd", node.name));
+        world.events.note(format!(
+            "repaired {}: kubeadm reset; a worker leaves nothing in etcd",
+            node.name
+        ));
         return Ok(());
     }
     let refused = |why: String| StepError::Failed(format!("cannot repair {}: {why}", node.name));
@@ -108,7 +151,11 @@ pub(super) async fn one(world: &World, cluster: &Arc<Cluster>, node: &Node, stop
     if let Some(member) = voter {
         remove(&via, member, &node.name, stop).await?;
     }
-    let how = match node.trouble().await.unwrap_or_else(|_| Some("is gone".into())) {
+    let how = match node
+        .trouble()
+        .await
+        .unwrap_or_else(|_| Some("is gone".into()))
+    {
         None => {
             reset::alone(world, cluster, node, stop).await?;
             "kubeadm reset".to_owned()
@@ -120,7 +167,14 @@ pub(super) async fn one(world: &World, cluster: &Arc<Cluster>, node: &Node, stop
     };
     // the reset may have removed it
     let behind = asked::members(&via).await.map_err(refused)?;
-    let taken = |member: &Member| format!("removed its {} {} from etcd via {}", found.as_str(), member.id, via.name);
+    let taken = |member: &Member| {
+        format!(
+            "removed its {} {} from etcd via {}",
+            found.as_str(),
+            member.id,
+            via.name
+        )
+    };
     let by = match (own(&behind, &node.name, &address), voter) {
         (None, Some(member)) => taken(member),
         (None, None) if found == Residue::None => "it had no member in etcd".to_owned(),
@@ -131,16 +185,25 @@ pub(super) async fn one(world: &World, cluster: &Arc<Cluster>, node: &Node, stop
         }
     };
     reset::delete_object(world, cluster, node).await?;
-    world.events.note(format!("repaired {}: {how}; {by}", node.name));
+    world
+        .events
+        .note(format!("repaired {}: {how}; {by}", node.name));
     Ok(())
 }
 
 /// Would the quorum be lost without this voter? More than half of the others must answer.
 async fn takes_quorum(cluster: &Cluster, members: &[Member], node: &Node) -> Option<String> {
-    let id_of = |node: &Node| Member::of_node(members, &node.name, node.address).map(|member| member.id);
-    let others: Vec<&Member> = members.iter().filter(|member| !member.learner && Some(member.id) != id_of(node)).collect();
+    let id_of =
+        |node: &Node| Member::of_node(members, &node.name, node.address).map(|member| member.id);
+    let others: Vec<&Member> = members
+        .iter()
+        .filter(|member| !member.learner && Some(member.id) != id_of(node))
+        .collect();
     let stays = |node: &&Arc<Node>| others.iter().any(|member| Some(member.id) == id_of(node));
-    let asked = cluster.with_member().filter(stays).map(async |node| crate::cluster::status(node).await.is_ok());
+    let asked = cluster
+        .with_member()
+        .filter(stays)
+        .map(async |node| crate::cluster::status(node).await.is_ok());
     let up = join_all(asked).await.into_iter().filter(|up| *up).count();
     let all = others.len();
     (up < etcd::quorum(all))
@@ -150,15 +213,31 @@ async fn takes_quorum(cluster: &Cluster, members: &[Member], node: &Node) -> Opt
 /// Removes learners of nodes that no longer exist.
 async fn nobodys(world: &World, cluster: &Cluster, stop: &Stop) -> Result<usize> {
     let via = asked::via(cluster, None, None).await?;
-    let members = asked::members(&via).await.map_err(|why| StepError::Failed(format!("cannot repair etcd: {why}")))?;
+    let members = asked::members(&via)
+        .await
+        .map_err(|why| StepError::Failed(format!("cannot repair etcd: {why}")))?;
     let known = |member: &Member| {
-        cluster.with_member().any(|node| own(std::slice::from_ref(member), &node.name, &node.address.to_string()).is_some())
+        cluster.with_member().any(|node| {
+            own(
+                std::slice::from_ref(member),
+                &node.name,
+                &node.address.to_string(),
+            )
+            .is_some()
+        })
     };
-    let orphans: Vec<&Member> = members.iter().filter(|member| member.learner && !known(member)).collect();
+    let orphans: Vec<&Member> = members
+        .iter()
+        .filter(|member| member.learner && !known(member))
+        .collect();
     for member in &orphans {
         remove(&via, member, &member.label(), stop).await?;
         let at = member.peer_urls.join(", ");
-        world.events.note(format!("repaired: removed orphaned learner {} ({at}) from etcd via {}", member.label(), via.name));
+        world.events.note(format!(
+            "repaired: removed orphaned learner {} ({at}) from etcd via {}",
+            member.label(),
+            via.name
+        ));
     }
     Ok(orphans.len())
 }
@@ -166,5 +245,14 @@ async fn nobodys(world: &World, cluster: &Cluster, stop: &Stop) -> Result<usize>
 async fn remove(via: &Node, member: &Member, whose: &str, stop: &Stop) -> Result<()> {
     let what = format!("remove {whose} via {}", via.name);
     let change = MemberChange::Remove { id: member.id };
-    asked::change(via, &what, &change, WITHIN, Some(std::slice::from_ref(member)), stop).await.map(drop)
+    asked::change(
+        via,
+        &what,
+        &change,
+        WITHIN,
+        Some(std::slice::from_ref(member)),
+        stop,
+    )
+    .await
+    .map(drop)
 }

@@ -40,14 +40,21 @@ impl RunStep for Replace {
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints { phases: true, ..FaultPoints::default() })
+        Some(FaultPoints {
+            phases: true,
+            ..FaultPoints::default()
+        })
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         let at = at.key("nodes");
         let selected = look_up(&self.nodes, &cluster.topology, Empty::Never, &at, findings);
         if selected.workers() > 0 {
-            findings.wrong_with(&at, "only control planes can be replaced", "remove workers with `scale`, and add new ones");
+            findings.wrong_with(
+                &at,
+                "only control planes can be replaced",
+                "remove workers with `scale`, and add new ones",
+            );
         }
         if selected.nodes.contains(&FIRST) && !cluster.topology.load_balancer {
             findings.wrong_with(
@@ -64,7 +71,12 @@ impl RunStep for Replace {
         let nodes = select(&cluster, &self.nodes, false).await?;
         for node in &nodes {
             match node.trouble().await {
-                Ok(None) => return Err(StepError::Failed(format!("{} still runs: `reset` it, and let it `join` again", node.name))),
+                Ok(None) => {
+                    return Err(StepError::Failed(format!(
+                        "{} still runs: `reset` it, and let it `join` again",
+                        node.name
+                    )));
+                }
                 Ok(Some(_)) => {}
                 Err(e) if e.is(Fault::NotFound) => {}
                 Err(e) => return Err(NodeError::from(e).into()),

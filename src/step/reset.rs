@@ -23,8 +23,7 @@ const DELETE: Duration = Duration::from_secs(40);
 /// Prints something if etcd has written data here.
 const HAS_DATA: &str = r#"[ ! -e "$1/member" ] || echo yes"#;
 
-const DELETE_NODE: &str =
-    r#"kubectl --kubeconfig "$1" --server "$2" --request-timeout 10s delete node "$3" --ignore-not-found --timeout 30s 2>&1"#;
+const DELETE_NODE: &str = r#"kubectl --kubeconfig "$1" --server "$2" --request-timeout 10s delete node "$3" --ignore-not-found --timeout 30s 2>&1"#;
 
 /// Runs `kubeadm reset` on nodes, the last node first, so that they can join again.
 ///
@@ -60,12 +59,24 @@ impl RunStep for Reset {
     fn fault_points(&self, nodes: &Topology) -> Option<FaultPoints> {
         let selected = nodes.selected(&self.nodes);
         let kubeadm_on = (!selected.unknown).then_some(selected.nodes);
-        Some(FaultPoints { calls: &[EtcdCall::MemberList, EtcdCall::MemberRemove], phases: true, kubeadm_on })
+        Some(FaultPoints {
+            calls: &[EtcdCall::MemberList, EtcdCall::MemberRemove],
+            phases: true,
+            kubeadm_on,
+        })
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        let selected = look_up(&self.nodes, &cluster.topology, Empty::Allowed(self.allow_empty), &at.key("nodes"), findings);
-        cluster.joined.retain(|node| !selected.unknown && !selected.nodes.contains(node));
+        let selected = look_up(
+            &self.nodes,
+            &cluster.topology,
+            Empty::Allowed(self.allow_empty),
+            &at.key("nodes"),
+            findings,
+        );
+        cluster
+            .joined
+            .retain(|node| !selected.unknown && !selected.nodes.contains(node));
     }
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
@@ -73,7 +84,10 @@ impl RunStep for Reset {
         let mut nodes = select(&cluster, &self.nodes, self.allow_empty).await?;
         // the first control plane is reset last
         nodes.reverse();
-        each("reset", &nodes, false, task.stop, async |node| take_out(world, &cluster, node, task.stop).await).await?;
+        each("reset", &nodes, false, task.stop, async |node| {
+            take_out(world, &cluster, node, task.stop).await
+        })
+        .await?;
         let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
         if !names.is_empty() {
             // kubeadm prints the same (`cmd/kubeadm/app/cmd/reset.go`)
@@ -88,7 +102,12 @@ impl RunStep for Reset {
 
 /// Removes one node from the cluster: load balancer, `kubeadm reset`, etcd member, Node object. kubeadm does not delete that object, and
 /// refuses to join a node whose object is still Ready.
-pub(super) async fn take_out(world: &World, cluster: &Arc<Cluster>, node: &Node, stop: &Stop) -> Result<()> {
+pub(super) async fn take_out(
+    world: &World,
+    cluster: &Arc<Cluster>,
+    node: &Node,
+    stop: &Stop,
+) -> Result<()> {
     alone(world, cluster, node, stop).await?;
     if node.role == Role::ControlPlane && cluster.external_etcd.is_none() {
         member_is_out(world, &others(cluster, node), node).await?;
@@ -98,7 +117,9 @@ pub(super) async fn take_out(world: &World, cluster: &Arc<Cluster>, node: &Node,
 
 /// Checks that a reset has removed the node's member from etcd.
 async fn member_is_out(world: &World, others: &[&Arc<Node>], node: &Node) -> Result<()> {
-    let Some((teller, members)) = members(others).await else { return unseen_member(world, node, others).await };
+    let Some((teller, members)) = members(others).await else {
+        return unseen_member(world, node, others).await;
+    };
     let text = match own(&members, &node.name, &node.address.to_string()) {
         None => return Ok(()),
         // harmless except that it occupies the learner slot: it has no data that could be missing
@@ -107,7 +128,9 @@ async fn member_is_out(world: &World, others: &[&Arc<Node>], node: &Node) -> Res
             node.name, member.id, node.address
         ),
         Some(_) => {
-            let what = format!("its etcd member, according to {teller}; remove it with `etcdctl member remove` on {teller}");
+            let what = format!(
+                "its etcd member, according to {teller}; remove it with `etcdctl member remove` on {teller}"
+            );
             return Err(left(node, &what));
         }
     };
@@ -116,14 +139,22 @@ async fn member_is_out(world: &World, others: &[&Arc<Node>], node: &Node) -> Res
 }
 
 /// Removes a node from the load balancer, and runs `kubeadm reset` on it.
-pub(super) async fn alone(world: &World, cluster: &Arc<Cluster>, node: &Node, stop: &Stop) -> Result<()> {
+pub(super) async fn alone(
+    world: &World,
+    cluster: &Arc<Cluster>,
+    node: &Node,
+    stop: &Stop,
+) -> Result<()> {
     let commands = Commands::of(world, cluster, stop)?;
     cluster.dismiss(node).await?;
     Ok(commands.kubeadm.reset(node).await?)
 }
 
 fn others<'a>(cluster: &'a Cluster, node: &Node) -> Vec<&'a Arc<Node>> {
-    cluster.control_planes().filter(|other| other.name != node.name).collect()
+    cluster
+        .control_planes()
+        .filter(|other| other.name != node.name)
+        .collect()
 }
 
 /// Deletes a node's Node object through the first other control plane whose API server answers.
@@ -133,9 +164,16 @@ pub(super) async fn delete_object(world: &World, cluster: &Cluster, node: &Node)
             continue;
         }
         let server = format!("https://{}:{}", other.address, path::API_PORT);
-        let name = cluster.node_object_name(node).await.map_err(|why| left(node, &format!("its Node object: {why}")))?;
-        let deleted = other.script(DELETE_NODE, &[path::ADMIN_CONF, &server, &name], DELETE).await;
-        return deleted.map(drop).map_err(|e| left(node, &format!("its Node object: {e}")));
+        let name = cluster
+            .node_object_name(node)
+            .await
+            .map_err(|why| left(node, &format!("its Node object: {why}")))?;
+        let deleted = other
+            .script(DELETE_NODE, &[path::ADMIN_CONF, &server, &name], DELETE)
+            .await;
+        return deleted
+            .map(drop)
+            .map_err(|e| left(node, &format!("its Node object: {e}")));
     }
     tell_unseen(world, node, "Node object");
     Ok(())
@@ -179,5 +217,8 @@ fn left(node: &Node, what: &str) -> StepError {
 
 /// If no node is left to ask, the cluster is gone, as after a reset of all.
 fn tell_unseen(world: &World, node: &Node, what: &str) {
-    world.events.note(format!("no node is left that could have the {what} of {}", node.name));
+    world.events.note(format!(
+        "no node is left that could have the {what} of {}",
+        node.name
+    ));
 }

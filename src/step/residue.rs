@@ -17,7 +17,10 @@ pub fn left_by(members: &[Member], node: &str, address: &str) -> Residue {
 pub(super) fn own<'a>(members: &'a [Member], node: &str, address: &str) -> Option<&'a Member> {
     let hosts = [address, node].map(|host| format!("//{host}:"));
     let there = |url: &String| hosts.iter().any(|host| url.contains(host));
-    members.iter().find(|member| member.peer_urls.iter().any(there)).or_else(|| members.iter().find(|member| member.name == node))
+    members
+        .iter()
+        .find(|member| member.peer_urls.iter().any(there))
+        .or_else(|| members.iter().find(|member| member.name == node))
 }
 
 #[cfg(test)]
@@ -38,10 +41,15 @@ mod tests {
             (None, Residue::None),
             (Some(member("", "10.0.0.3", true)), Residue::UnnamedLearner),
             (Some(member("", "10.0.0.33", true)), Residue::None),
-            (Some(member("cp-2", "10.0.0.3", true)), Residue::NamedLearner),
+            (
+                Some(member("cp-2", "10.0.0.3", true)),
+                Residue::NamedLearner,
+            ),
             (Some(member("cp-2", "10.0.0.3", false)), Residue::Voter),
         ] {
-            let members: Vec<Member> = std::iter::once(first.clone()).chain(second.clone()).collect();
+            let members: Vec<Member> = std::iter::once(first.clone())
+                .chain(second.clone())
+                .collect();
             assert_eq!(left_by(&members, "cp-2", "10.0.0.3"), left, "{second:?}");
         }
     }

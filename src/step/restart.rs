@@ -29,7 +29,8 @@ const EVERY: Duration = Duration::from_millis(200);
 const KUBELET: &str = r#"[ "$(systemctl show -p ActiveState --value kubelet)" = active ] || exit 0
 pid=$(systemctl show -p MainPID --value kubelet); [ "$pid" = 0 ] || echo "$pid""#;
 /// Restarts the kubelet; after a kill, systemd restarts it.
-const END_KUBELET: &str = "case $2 in kill) systemctl kill -s KILL kubelet ;; *) systemctl restart kubelet ;; esac";
+const END_KUBELET: &str =
+    "case $2 in kill) systemctl kill -s KILL kubelet ;; *) systemctl restart kubelet ;; esac";
 /// The running container with this name, if any.
 const CONTAINER: &str = r#"crictl ps --state running --name "^$1\$" -q 2>/dev/null | head -n 1"#;
 /// Kills the container's process; the kubelet then starts a new container.
@@ -92,23 +93,44 @@ impl RunStep for Restart {
             Ending::Stop => "restart",
             Ending::Kill => "kill and start",
         };
-        let what = if self.what == Part::Node { String::new() } else { format!("{} of ", self.what.as_str()) };
-        let parallel = if self.parallel { ", all at the same time" } else { "" };
+        let what = if self.what == Part::Node {
+            String::new()
+        } else {
+            format!("{} of ", self.what.as_str())
+        };
+        let parallel = if self.parallel {
+            ", all at the same time"
+        } else {
+            ""
+        };
         format!("{verb} {what}{}{parallel}", self.nodes)
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         let at = at.key("nodes");
-        let selected = look_up(&self.nodes, &cluster.topology, Empty::Allowed(self.allow_empty), &at, findings);
+        let selected = look_up(
+            &self.nodes,
+            &cluster.topology,
+            Empty::Allowed(self.allow_empty),
+            &at,
+            findings,
+        );
         if selected.workers() > 0 && !matches!(self.what, Part::Node | Part::Kubelet) {
-            findings.wrong_with(&at, format!("workers have no {}", self.what.as_str()), "select control planes only");
+            findings.wrong_with(
+                &at,
+                format!("workers have no {}", self.what.as_str()),
+                "select control planes only",
+            );
         }
     }
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
         let cluster = world.cluster()?;
         let nodes = select(&cluster, &self.nodes, self.allow_empty).await?;
-        each("restart", &nodes, self.parallel, task.stop, async |node| one(world, node, self, task.stop).await).await
+        each("restart", &nodes, self.parallel, task.stop, async |node| {
+            one(world, node, self, task.stop).await
+        })
+        .await
     }
 }
 
@@ -116,19 +138,30 @@ async fn one(world: &World, node: &Node, restart: &Restart, stop: &Stop) -> Resu
     let began = Stamp::now();
     let publish = |change| {
         if matches!(restart.what, Part::Node | Part::Etcd) {
-            world.events.publish(Event::NodeChanged { node: node.name.clone(), change });
+            world.events.publish(Event::NodeChanged {
+                node: node.name.clone(),
+                change,
+            });
         }
     };
     publish(NodeChange::EtcdStopped { began });
     let ended = end_and_start(world, node, restart, stop).await;
     publish(NodeChange::EtcdStarted);
     let what = ended?;
-    world.events.note(format!("{what} is running again after {}", human(Stamp::now().since(began))));
+    world.events.note(format!(
+        "{what} is running again after {}",
+        human(Stamp::now().since(began))
+    ));
     Ok(())
 }
 
 /// Returns a description of what was restarted.
-async fn end_and_start(world: &World, node: &Node, restart: &Restart, stop: &Stop) -> Result<String> {
+async fn end_and_start(
+    world: &World,
+    node: &Node,
+    restart: &Restart,
+    stop: &Stop,
+) -> Result<String> {
     Ok(match restart.what {
         Part::Node => {
             let grace = match restart.how {
@@ -153,16 +186,33 @@ async fn end_and_start(world: &World, node: &Node, restart: &Restart, stop: &Sto
 }
 
 /// Stops what the script `find` finds, using the script `end`, and waits until `find` finds a new one; returns its name.
-async fn part(node: &Node, restart: &Restart, find: &str, end: &str, stop: &Stop) -> Result<String> {
+async fn part(
+    node: &Node,
+    restart: &Restart,
+    find: &str,
+    end: &str,
+    stop: &Stop,
+) -> Result<String> {
     let what = restart.what.as_str();
-    let failed = |why: String| StepError::Failed(format!("cannot restart {what} of {}: {why}", node.name));
-    let find = async || node.script(find, &[what], ASK).await.map(|id| id.trim().to_owned());
+    let failed =
+        |why: String| StepError::Failed(format!("cannot restart {what} of {}: {why}", node.name));
+    let find = async || {
+        node.script(find, &[what], ASK)
+            .await
+            .map(|id| id.trim().to_owned())
+    };
     let before = find().await.map_err(|e| failed(e.to_string()))?;
     if before.is_empty() {
         return Err(failed("it is not running".into()));
     }
-    node.script(end, &[&before, restart.how.as_str()], ASK).await.map_err(|e| failed(e.to_string()))?;
-    let patience = Patience { limit: BACK, every: EVERY, stop: stop.soft.clone() };
+    node.script(end, &[&before, restart.how.as_str()], ASK)
+        .await
+        .map_err(|e| failed(e.to_string()))?;
+    let patience = Patience {
+        limit: BACK,
+        every: EVERY,
+        stop: stop.soft.clone(),
+    };
     let back = wait(format!("{what} of {}", node.name), &patience, || async {
         match find().await {
             Ok(now) if now.is_empty() => Attempt::NotYet("it is down".into()),

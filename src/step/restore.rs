@@ -113,15 +113,31 @@ impl RunStep for Restore {
     }
 
     fn describe(&self) -> String {
-        let nodes = self.nodes.as_ref().map(|nodes| format!(" of {nodes}")).unwrap_or_default();
-        let revisions = if self.bump_revision { "" } else { ", with the old revisions" };
-        let others = if self.r#unsafe { ", even if other members run" } else { "" };
+        let nodes = self
+            .nodes
+            .as_ref()
+            .map(|nodes| format!(" of {nodes}"))
+            .unwrap_or_default();
+        let revisions = if self.bump_revision {
+            ""
+        } else {
+            ", with the old revisions"
+        };
+        let others = if self.r#unsafe {
+            ", even if other members run"
+        } else {
+            ""
+        };
         format!("restore etcd{nodes} from the last backup{revisions}{others}")
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         if !cluster.has_backup {
-            findings.wrong_with(at, "there is no backup at this point", "add a task with `backup` before it");
+            findings.wrong_with(
+                at,
+                "there is no backup at this point",
+                "add a task with `backup` before it",
+            );
         }
         let Some(nodes) = &self.nodes else { return };
         cluster.only_control_planes(nodes, "workers have no etcd", &at.key("nodes"), findings);
@@ -129,21 +145,40 @@ impl RunStep for Restore {
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
         let cluster = world.cluster()?;
-        let work = Restoring { world, cluster: &cluster, stop: task.stop };
+        let work = Restoring {
+            world,
+            cluster: &cluster,
+            stop: task.stop,
+        };
         let all = work.inspect().await?;
-        let mut nodes: Vec<Arc<Node>> = all.iter().filter(|found| found.member).map(|found| found.node.clone()).collect();
+        let mut nodes: Vec<Arc<Node>> = all
+            .iter()
+            .filter(|found| found.member)
+            .map(|found| found.node.clone())
+            .collect();
         if let Some(selector) = &self.nodes {
             nodes = select(&cluster, selector, false).await?;
         }
         let is_chosen = |node: &Node| nodes.iter().any(|chosen| chosen.name == node.name);
         let others: Vec<&Found> = all.iter().filter(|found| !is_chosen(&found.node)).collect();
-        let running: Vec<&str> = others.iter().filter(|found| found.member).map(|found| found.node.name.as_str()).collect();
+        let running: Vec<&str> = others
+            .iter()
+            .filter(|found| found.member)
+            .map(|found| found.node.name.as_str())
+            .collect();
         if !running.is_empty() && !self.r#unsafe {
-            let what = format!("{} would still run the cluster as it was before; restore or reset them too", running.join(", "));
+            let what = format!(
+                "{} would still run the cluster as it was before; restore or reset them too",
+                running.join(", ")
+            );
             return Err(StepError::Failed(what));
         }
-        let newest = all.iter().filter(|found| found.backup.is_some()).max_by_key(|found| found.backup);
-        let source = newest.ok_or_else(|| StepError::Failed(format!("no control plane has a backup in {FILE}")))?;
+        let newest = all
+            .iter()
+            .filter(|found| found.backup.is_some())
+            .max_by_key(|found| found.backup);
+        let source = newest
+            .ok_or_else(|| StepError::Failed(format!("no control plane has a backup in {FILE}")))?;
         let backup = source.node.read(FILE).await?;
         work.unpack(&nodes, &backup, self.bump_revision).await?;
         work.replace(&nodes, running.is_empty()).await?;
@@ -168,8 +203,15 @@ struct Found {
 
 /// The name in the node's manifest of etcd; without one, the container's.
 async fn member_name(node: &Node) -> Result<String> {
-    let output = node.script(MEMBER_NAME, &[HELD], ASK).await.map_err(NodeError::from)?;
-    Ok(output.split_whitespace().next().unwrap_or(&node.name).to_owned())
+    let output = node
+        .script(MEMBER_NAME, &[HELD], ASK)
+        .await
+        .map_err(NodeError::from)?;
+    Ok(output
+        .split_whitespace()
+        .next()
+        .unwrap_or(&node.name)
+        .to_owned())
 }
 
 struct Restoring<'a> {
@@ -183,13 +225,27 @@ impl Restoring<'_> {
         let mut all = Vec::new();
         for node in self.cluster.control_planes() {
             if let Some(state) = node.trouble().await.map_err(NodeError::from)? {
-                self.world.events.warn(format!("{} {state}; never start it again as it is: it has the old data", node.name));
-                all.push(Found { node: node.clone(), member: false, backup: None });
+                self.world.events.warn(format!(
+                    "{} {state}; never start it again as it is: it has the old data",
+                    node.name
+                ));
+                all.push(Found {
+                    node: node.clone(),
+                    member: false,
+                    backup: None,
+                });
                 continue;
             }
-            let said = node.script(INSPECT, &[FILE, HELD], ASK).await.map_err(NodeError::from)?;
+            let said = node
+                .script(INSPECT, &[FILE, HELD], ASK)
+                .await
+                .map_err(NodeError::from)?;
             let backup = said.lines().find_map(|line| line.parse().ok());
-            all.push(Found { node: node.clone(), member: said.contains("member"), backup });
+            all.push(Found {
+                node: node.clone(),
+                member: said.contains("member"),
+                backup,
+            });
         }
         Ok(all)
     }
@@ -198,7 +254,11 @@ impl Restoring<'_> {
     async fn unpack(&self, nodes: &[Arc<Node>], backup: &[u8], bump_revision: bool) -> Result<()> {
         let mut members = Vec::new();
         for node in nodes {
-            members.push(format!("{}={}", member_name(node).await?, peer_url(node.address)));
+            members.push(format!(
+                "{}={}",
+                member_name(node).await?,
+                peer_url(node.address)
+            ));
         }
         let members = members.join(",");
         // another token gives members and cluster other IDs, so that an old member cannot take part
@@ -208,14 +268,28 @@ impl Restoring<'_> {
             let url = peer_url(node.address);
             let name = member_name(node).await?;
             let mut args = vec![COPY, NEW, HELD, IMAGE_ROOT, path::CA];
-            args.extend(["--name", &name, "--initial-cluster", &members, "--initial-cluster-token", &token]);
+            args.extend([
+                "--name",
+                &name,
+                "--initial-cluster",
+                &members,
+                "--initial-cluster-token",
+                &token,
+            ]);
             args.extend(["--initial-advertise-peer-urls", &url]);
             if bump_revision {
                 args.extend(["--bump-revision", "1000000000", "--mark-compacted"]);
             }
             let unpacked = node.script(UNPACK_BACKUP, &args, UNPACK).await;
-            let refused = |why: &str| StepError::Failed(format!("cannot restore {}: {why}; nothing has changed", node.name));
-            unpacked.map(drop).map_err(|e| refused(error_in(&e.to_string())))
+            let refused = |why: &str| {
+                StepError::Failed(format!(
+                    "cannot restore {}: {why}; nothing has changed",
+                    node.name
+                ))
+            };
+            unpacked
+                .map(drop)
+                .map_err(|e| refused(error_in(&e.to_string())))
         })
         .await
     }
@@ -224,30 +298,49 @@ impl Restoring<'_> {
     async fn replace(&self, nodes: &[Arc<Node>], all: bool) -> Result<()> {
         let began = Stamp::now();
         for node in nodes {
-            self.world.events.publish(Event::NodeChanged { node: node.name.clone(), change: NodeChange::EtcdStopped { began } });
+            self.world.events.publish(Event::NodeChanged {
+                node: node.name.clone(),
+                change: NodeChange::EtcdStopped { began },
+            });
         }
         self.script(nodes, HOLD, &[HELD]).await?;
-        self.until("no API server and no etcd runs", nodes, async |node| {
-            match node.script(RUNNING, &[], ASK).await.map_err(|e| e.to_string())?.lines().count() {
+        self.until(
+            "no API server and no etcd runs",
+            nodes,
+            async |node| match node
+                .script(RUNNING, &[], ASK)
+                .await
+                .map_err(|e| e.to_string())?
+                .lines()
+                .count()
+            {
                 0 => Ok(()),
                 count => Err(format!("{count} containers run")),
-            }
-        })
+            },
+        )
         .await?;
         if all {
             self.world.events.publish(Event::Restored {});
         }
         self.script(nodes, SWAP, &[NEW, COPY, HELD]).await?;
         for node in nodes {
-            self.world.events.publish(Event::NodeChanged { node: node.name.clone(), change: NodeChange::EtcdStarted });
+            self.world.events.publish(Event::NodeChanged {
+                node: node.name.clone(),
+                change: NodeChange::EtcdStarted,
+            });
         }
-        self.until("etcd has a leader", nodes, async |node| match status(node).await? {
-            status if status.leader == MemberId(0) => Err("it knows no leader".into()),
-            _ => Ok(()),
+        self.until("etcd has a leader", nodes, async |node| {
+            match status(node).await? {
+                status if status.leader == MemberId(0) => Err("it knows no leader".into()),
+                _ => Ok(()),
+            }
         })
         .await?;
         self.script(nodes, START_API, &[HELD]).await?;
-        self.until("the API server is ready", nodes, async |node| self.cluster.api_server(node).await).await
+        self.until("the API server is ready", nodes, async |node| {
+            self.cluster.api_server(node).await
+        })
+        .await
     }
 
     /// Restarts what remembers the state from before, on all nodes of the cluster.
@@ -259,18 +352,39 @@ impl Restoring<'_> {
             }
         }
         self.script(&running, FORGET, &[]).await?;
-        self.until("the node is Ready", nodes, async |node| self.cluster.settled(node).await).await
+        self.until("the node is Ready", nodes, async |node| {
+            self.cluster.settled(node).await
+        })
+        .await
     }
 
     async fn script(&self, nodes: &[Arc<Node>], script: &str, args: &[&str]) -> Result<()> {
-        each("restore", nodes, true, self.stop, async |node| Ok(node.script(script, args, ASK).await.map(drop).map_err(NodeError::from)?))
-            .await
+        each("restore", nodes, true, self.stop, async |node| {
+            Ok(node
+                .script(script, args, ASK)
+                .await
+                .map(drop)
+                .map_err(NodeError::from)?)
+        })
+        .await
     }
 
     /// Waits until a check succeeds on all nodes, and reports it.
-    async fn until(&self, what: &str, nodes: &[Arc<Node>], check: impl AsyncFn(&Node) -> Result<(), String>) -> Result<()> {
+    async fn until(
+        &self,
+        what: &str,
+        nodes: &[Arc<Node>],
+        check: impl AsyncFn(&Node) -> Result<(), String>,
+    ) -> Result<()> {
         each("restore", nodes, true, self.stop, async |node| {
-            self.world.until(&format!("{}: {what}", node.name), SETTLE, self.stop, async || check(node).await).await
+            self.world
+                .until(
+                    &format!("{}: {what}", node.name),
+                    SETTLE,
+                    self.stop,
+                    async || check(node).await,
+                )
+                .await
         })
         .await
     }
@@ -301,19 +415,40 @@ mod tests {
             symlink(Path::new("/bin").join(tool), root.join(IN_NODE).join(tool)).expect("a link");
         }
         for (place, name) in programs {
-            let script =
-                format!("#!/bin/sh\nif [ $1 = version ]; then echo '{name} version: {version}'; else echo \"{place}/{name} $*\"; fi\n");
-            write_atomic(&root.join(place).join(name), script.as_bytes(), 0o755).expect("a program");
+            let script = format!(
+                "#!/bin/sh\nif [ $1 = version ]; then echo '{name} version: {version}'; else echo \"{place}/{name} $*\"; fi\n"
+            );
+            write_atomic(&root.join(place).join(name), script.as_bytes(), 0o755)
+                .expect("a program");
         }
         for file in ["backup", "ca"] {
             std::fs::write(root.join(file), "1\n2\n3\n4\n5\n").expect("a file");
         }
 
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", UNPACK_BACKUP, "sh", "backup", "new", "held", "image", "ca", "--name", "cp1"]);
-        let output = shell.current_dir(root).env("PATH", root.join(IN_NODE)).output().expect("a shell");
+        shell.args([
+            "-c",
+            UNPACK_BACKUP,
+            "sh",
+            "backup",
+            "new",
+            "held",
+            "image",
+            "ca",
+            "--name",
+            "cp1",
+        ]);
+        let output = shell
+            .current_dir(root)
+            .env("PATH", root.join(IN_NODE))
+            .output()
+            .expect("a shell");
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert_eq!(output.status.success(), !text.starts_with("Error: "), "{output:?}");
+        assert_eq!(
+            output.status.success(),
+            !text.starts_with("Error: "),
+            "{output:?}"
+        );
         text
     }
 
@@ -327,7 +462,8 @@ mod tests {
             ("3.5.21", &[etcdctl, node_etcdutl], etcdctl),
             ("3.6.4", &[etcdctl, node_etcdutl], node_etcdutl),
         ] {
-            let call = format!("{place}/{name} snapshot restore backup --data-dir new --name cp1\n");
+            let call =
+                format!("{place}/{name} snapshot restore backup --data-dir new --name cp1\n");
             assert_eq!(unpack_with(version, programs), call, "{version}");
         }
     }
@@ -336,6 +472,9 @@ mod tests {
     fn without_such_a_program_the_error_says_what_to_do() {
         let output = unpack_with("3.6.4", &[(IN_IMAGE, "etcdctl")]);
 
-        assert!(error_in(&output).contains("has no etcdutl: copy the one of its release"), "{output}");
+        assert!(
+            error_in(&output).contains("has no etcdutl: copy the one of its release"),
+            "{output}"
+        );
     }
 }

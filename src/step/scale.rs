@@ -40,9 +40,13 @@ pub struct Scale {
 impl Scale {
     /// The nodes after scaling, and which of them are new.
     fn resized(&self, topology: &Topology) -> Result<(Topology, Vec<NodePlace>)> {
-        let control_planes = self.control_planes.unwrap_or_else(|| topology.count(Role::ControlPlane));
+        let control_planes = self
+            .control_planes
+            .unwrap_or_else(|| topology.count(Role::ControlPlane));
         let workers = self.workers.unwrap_or_else(|| topology.count(Role::Worker));
-        topology.resized(control_planes, workers).map_err(|e| StepError::Failed(format!("cannot scale: {e}")))
+        topology
+            .resized(control_planes, workers)
+            .map_err(|e| StepError::Failed(format!("cannot scale: {e}")))
     }
 }
 
@@ -54,14 +58,27 @@ impl RunStep for Scale {
     }
 
     fn describe(&self) -> String {
-        let parts = [("control planes", self.control_planes), ("workers", self.workers)];
-        let parts: Vec<String> = parts.into_iter().filter_map(|(what, n)| n.map(|n| format!("{n} {what}"))).collect();
-        let order = if self.order == Order::default() { String::new() } else { format!(", {}", self.order.as_str()) };
+        let parts = [
+            ("control planes", self.control_planes),
+            ("workers", self.workers),
+        ];
+        let parts: Vec<String> = parts
+            .into_iter()
+            .filter_map(|(what, n)| n.map(|n| format!("{n} {what}")))
+            .collect();
+        let order = if self.order == Order::default() {
+            String::new()
+        } else {
+            format!(", {}", self.order.as_str())
+        };
         format!("scale to {}{order}", parts.join(" and "))
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints { phases: true, ..FaultPoints::default() })
+        Some(FaultPoints {
+            phases: true,
+            ..FaultPoints::default()
+        })
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
@@ -86,15 +103,29 @@ impl RunStep for Scale {
         let (wanted, new) = self.resized(&world.topology)?;
         let stays = |node: &Arc<Node>| wanted.nodes.iter().any(|place| place.name == node.name);
         // Workers before control planes, highest number first.
-        let mut leaving: Vec<Arc<Node>> = cluster.nodes.iter().filter(|node| !stays(node)).cloned().collect();
-        leaving.sort_by_key(|node| (node.role == Role::ControlPlane, std::cmp::Reverse(node.index)));
+        let mut leaving: Vec<Arc<Node>> = cluster
+            .nodes
+            .iter()
+            .filter(|node| !stays(node))
+            .cloned()
+            .collect();
+        leaving.sort_by_key(|node| {
+            (
+                node.role == Role::ControlPlane,
+                std::cmp::Reverse(node.index),
+            )
+        });
         for node in leaving {
             if task.stop.soft.is_cancelled() {
                 return Err(StepError::Stopped);
             }
             leave(world, &node, task.stop).await?;
         }
-        if new.is_empty() { Ok(()) } else { add(world, wanted, &new, self.order, task.stop).await }
+        if new.is_empty() {
+            Ok(())
+        } else {
+            add(world, wanted, &new, self.order, task.stop).await
+        }
     }
 }
 
@@ -102,7 +133,10 @@ impl RunStep for Scale {
 async fn leave(world: &mut World, node: &Node, stop: &Stop) -> Result<()> {
     take_out(world, &world.cluster()?, node, stop).await?;
     delete_container(world, node).await?;
-    world.events.note(format!("{} has left the cluster, and its container was removed", node.name));
+    world.events.note(format!(
+        "{} has left the cluster, and its container was removed",
+        node.name
+    ));
     Ok(())
 }
 
@@ -118,21 +152,54 @@ pub(super) async fn delete_container(world: &mut World, node: &Node) -> Result<(
         world.cluster = Some(Arc::new(rest));
         world.topology.nodes.retain(|place| place.name != node.name);
     }
-    Ok(remove_node(world.runtime.as_ref(), &node.name).await.map_err(NodeError::from)?)
+    Ok(remove_node(world.runtime.as_ref(), &node.name)
+        .await
+        .map_err(NodeError::from)?)
 }
 
 /// Creates new nodes, adds them to the world, and joins them.
-pub(super) async fn add(world: &mut World, wanted: Topology, new: &[NodePlace], order: Order, stop: &Stop) -> Result<()> {
+pub(super) async fn add(
+    world: &mut World,
+    wanted: Topology,
+    new: &[NodePlace],
+    order: Order,
+    stop: &Stop,
+) -> Result<()> {
     let joining = create_nodes(world, wanted, new, stop).await?;
-    join::these(world, &world.cluster()?, &joining, &Join { order, ..Join::default() }, stop).await
+    join::these(
+        world,
+        &world.cluster()?,
+        &joining,
+        &Join {
+            order,
+            ..Join::default()
+        },
+        stop,
+    )
+    .await
 }
 
 /// Creates new nodes, and adds them to the world.
-pub(super) async fn create_nodes(world: &mut World, wanted: Topology, new: &[NodePlace], stop: &Stop) -> Result<Vec<Arc<Node>>> {
-    let grown = Arc::new(world.cluster()?.grow(&world.creation(&wanted, stop), new).await?);
+pub(super) async fn create_nodes(
+    world: &mut World,
+    wanted: Topology,
+    new: &[NodePlace],
+    stop: &Stop,
+) -> Result<Vec<Arc<Node>>> {
+    let grown = Arc::new(
+        world
+            .cluster()?
+            .grow(&world.creation(&wanted, stop), new)
+            .await?,
+    );
     world.cluster = Some(grown.clone());
     world.topology = wanted;
-    let created: Vec<Arc<Node>> = grown.nodes.iter().filter(|node| new.iter().any(|place| place.name == node.name)).cloned().collect();
+    let created: Vec<Arc<Node>> = grown
+        .nodes
+        .iter()
+        .filter(|node| new.iter().any(|place| place.name == node.name))
+        .cloned()
+        .collect();
     if let Some(observer) = &mut world.observer {
         for node in &created {
             observer.add(node);

@@ -54,33 +54,64 @@ pub(crate) struct Shape {
 
 /// The minor version of `v1.36.3` or `1.36`.
 pub(super) fn minor(version: &str) -> Option<u64> {
-    version.trim_start_matches('v').strip_prefix("1.")?.split('.').next()?.parse().ok()
+    version
+        .trim_start_matches('v')
+        .strip_prefix("1.")?
+        .split('.')
+        .next()?
+        .parse()
+        .ok()
 }
 
 /// A version of etcd such as `3.6.16` or `v3.6.16`.
 pub(super) fn etcd_version(text: &str) -> Option<Version> {
-    Version::parse(text.trim_start_matches('v')).ok().filter(|version| version.major == 3 && (1..100).contains(&version.minor))
+    Version::parse(text.trim_start_matches('v'))
+        .ok()
+        .filter(|version| version.major == 3 && (1..100).contains(&version.minor))
 }
 
 impl Shape {
     /// The cluster before its nodes are created.
     pub(crate) fn not_created(topology: &Topology) -> Self {
-        Self { topology: topology.clone(), etcd: vec![String::new()], ..Self::default() }
+        Self {
+            topology: topology.clone(),
+            etcd: vec![String::new()],
+            ..Self::default()
+        }
     }
 
     /// Records that the cluster is deleted.
     pub(crate) fn delete(&mut self) {
-        *self = Self { managers: self.managers.take(), ..Self::not_created(&self.topology) };
+        *self = Self {
+            managers: self.managers.take(),
+            ..Self::not_created(&self.topology)
+        };
     }
 
     /// The cluster before its nodes are created, with the versions that the file names.
     pub(crate) fn planned(topology: &Topology, spec: &ClusterSpec) -> Self {
-        let versions = topology.nodes.iter().filter(|node| node.role == Role::ControlPlane);
-        let versions = versions.filter_map(|node| Some(((node.role, node.number()), node.version.clone().or(spec.kubernetes.clone())?)));
-        let default_etcd = topology.is_etcd_alone().then(|| default_versions::ETCD.to_owned());
+        let versions = topology
+            .nodes
+            .iter()
+            .filter(|node| node.role == Role::ControlPlane);
+        let versions = versions.filter_map(|node| {
+            Some((
+                (node.role, node.number()),
+                node.version.clone().or(spec.kubernetes.clone())?,
+            ))
+        });
+        let default_etcd = topology
+            .is_etcd_alone()
+            .then(|| default_versions::ETCD.to_owned());
         Self {
             kubernetes: versions.collect(),
-            etcd: vec![spec.etcd.version.clone().or(default_etcd).unwrap_or_default()],
+            etcd: vec![
+                spec.etcd
+                    .version
+                    .clone()
+                    .or(default_etcd)
+                    .unwrap_or_default(),
+            ],
             ..Self::not_created(topology)
         }
     }
@@ -92,7 +123,13 @@ impl Shape {
     }
 
     /// Reports selected nodes that are workers, with the reason why these cannot be meant, or that have not joined.
-    pub(super) fn only_control_planes(&self, nodes: &Selector, why: &str, at: &Path, findings: &mut Findings<'_>) {
+    pub(super) fn only_control_planes(
+        &self,
+        nodes: &Selector,
+        why: &str,
+        at: &Path,
+        findings: &mut Findings<'_>,
+    ) {
         let selected = look_up(nodes, &self.topology, Empty::Never, at, findings);
         if selected.workers() > 0 {
             findings.wrong_with(at, why, "select control planes only");
@@ -102,35 +139,75 @@ impl Shape {
     }
 
     /// Reports nodes that no earlier task has let join.
-    pub(super) fn must_have_joined(&self, nodes: &BTreeSet<(Role, u8)>, at: &Path, findings: &mut Findings<'_>) {
-        let others: Vec<String> = nodes.difference(&self.tried).map(|node| short(*node)).collect();
+    pub(super) fn must_have_joined(
+        &self,
+        nodes: &BTreeSet<(Role, u8)>,
+        at: &Path,
+        findings: &mut Findings<'_>,
+    ) {
+        let others: Vec<String> = nodes
+            .difference(&self.tried)
+            .map(|node| short(*node))
+            .collect();
         if !others.is_empty() && self.initialized && !self.topology.is_etcd_alone() {
             let what = format!("{} has not joined at this point", others.join(", "));
-            findings.wrong_with(at, what, "add a task with `join` before it, or select nodes that have joined");
+            findings.wrong_with(
+                at,
+                what,
+                "add a task with `join` before it, or select nodes that have joined",
+            );
         }
     }
 
     /// Reports what the step `key` needs and does not have. Returns false if it can never run on this cluster.
-    pub(crate) fn has(&self, needs: Needs, key: &str, at: &Path, findings: &mut Findings<'_>) -> bool {
+    pub(crate) fn has(
+        &self,
+        needs: Needs,
+        key: &str,
+        at: &Path,
+        findings: &mut Findings<'_>,
+    ) -> bool {
         match (needs, self.topology.is_etcd_alone()) {
             (Needs::Kubernetes | Needs::OwnControlPlanes, true) => {
                 let what = format!("`{key}` needs Kubernetes, but this cluster has only etcd");
-                findings.wrong_with(at, what, "with only etcd, use `member`, or `wait` until `running` or `voter`");
+                findings.wrong_with(
+                    at,
+                    what,
+                    "with only etcd, use `member`, or `wait` until `running` or `voter`",
+                );
                 return false;
             }
             (Needs::EtcdAlone, false) => {
-                let what = format!("`{key}` is for clusters with only etcd; in this one, kubeadm adds and removes members");
-                findings.wrong_with(at, what, "use `join`, `reset` or `scale`, or set `cluster: {etcd: {members: 1}}`");
+                let what = format!(
+                    "`{key}` is for clusters with only etcd; in this one, kubeadm adds and removes members"
+                );
+                findings.wrong_with(
+                    at,
+                    what,
+                    "use `join`, `reset` or `scale`, or set `cluster: {etcd: {members: 1}}`",
+                );
                 return false;
             }
             (Needs::Nodes, _) if !self.created => {
-                findings.wrong_with(at, format!("`{key}` needs nodes"), "add a task with `create` or `init` before it");
+                findings.wrong_with(
+                    at,
+                    format!("`{key}` needs nodes"),
+                    "add a task with `create` or `init` before it",
+                );
             }
-            (Needs::Init | Needs::Kubernetes | Needs::OwnControlPlanes | Needs::EtcdAlone, _) if !self.initialized => {
-                findings.wrong_with(at, format!("`{key}` needs an initialized cluster"), "add a task with `init` before it");
+            (Needs::Init | Needs::Kubernetes | Needs::OwnControlPlanes | Needs::EtcdAlone, _)
+                if !self.initialized =>
+            {
+                findings.wrong_with(
+                    at,
+                    format!("`{key}` needs an initialized cluster"),
+                    "add a task with `init` before it",
+                );
             }
             (Needs::OwnControlPlanes, _) if self.managed => {
-                let what = format!("Cluster API manages these control planes, and would undo what `{key}` does");
+                let what = format!(
+                    "Cluster API manages these control planes, and would undo what `{key}` does"
+                );
                 findings.wrong_with(at, what, "change them with `capi`");
                 return false;
             }

@@ -82,23 +82,45 @@ impl RunStep for Wait {
         match self.what {
             WaitFor::Time(time) => format!("wait {time}"),
             WaitFor::Until(state) => {
-                let nodes = self.nodes.as_ref().map_or_else(|| "all nodes".to_owned(), ToString::to_string);
-                let within = self.within.map(|within| format!(", at most {within}")).unwrap_or_default();
+                let nodes = self
+                    .nodes
+                    .as_ref()
+                    .map_or_else(|| "all nodes".to_owned(), ToString::to_string);
+                let within = self
+                    .within
+                    .map(|within| format!(", at most {within}"))
+                    .unwrap_or_default();
                 format!("wait until {nodes} are {}{within}", state.as_str())
             }
         }
     }
 
     fn least_time(&self, _: &Shape) -> Duration {
-        if let WaitFor::Time(time) = self.what { time.0 } else { Duration::ZERO }
+        if let WaitFor::Time(time) = self.what {
+            time.0
+        } else {
+            Duration::ZERO
+        }
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        let (WaitFor::Until(state), Some(nodes)) = (self.what, &self.nodes) else { return };
+        let (WaitFor::Until(state), Some(nodes)) = (self.what, &self.nodes) else {
+            return;
+        };
         let at = at.key("nodes");
-        let selected = look_up(nodes, &cluster.topology, Empty::Allowed(self.allow_empty), &at, findings);
+        let selected = look_up(
+            nodes,
+            &cluster.topology,
+            Empty::Allowed(self.allow_empty),
+            &at,
+            findings,
+        );
         if selected.workers() > 0 && matches!(state, State::ApiServer | State::Voter) {
-            findings.wrong_with(&at, format!("a worker is never {:?}", state.as_str()), "select control planes only");
+            findings.wrong_with(
+                &at,
+                format!("a worker is never {:?}", state.as_str()),
+                "select control planes only",
+            );
         } else if state != State::Running {
             cluster.must_have_joined(&selected.nodes, &at, findings);
         }
@@ -106,7 +128,9 @@ impl RunStep for Wait {
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
         let state = match self.what {
-            WaitFor::Time(time) => return Ok(pause(format!("wait of {time}"), time.0, &task.stop.soft).await?),
+            WaitFor::Time(time) => {
+                return Ok(pause(format!("wait of {time}"), time.0, &task.stop.soft).await?);
+            }
             WaitFor::Until(state) => state,
         };
         let cluster = world.cluster()?;
@@ -115,14 +139,28 @@ impl RunStep for Wait {
             State::Voter if cluster.is_etcd_alone() => Selector::all(),
             State::ApiServer | State::Voter => Selector(vec![Pick::ControlPlanes]),
         };
-        let nodes = select(&cluster, self.nodes.as_ref().unwrap_or(&all), self.allow_empty).await?;
+        let nodes = select(
+            &cluster,
+            self.nodes.as_ref().unwrap_or(&all),
+            self.allow_empty,
+        )
+        .await?;
         if nodes.is_empty() {
             return Ok(());
         }
         // The task's timeout also stops this step, a moment later. Ending here first allows to report what was seen.
         let limit = self.within.map_or(task.timeout, |within| within.0);
-        let patience = Patience { limit, every: EVERY, stop: task.stop.soft.clone() };
-        Ok(wait(format!("{} {}", nodes.len(), state.as_str()), &patience, || look(&cluster, &nodes, state)).await?)
+        let patience = Patience {
+            limit,
+            every: EVERY,
+            stop: task.stop.soft.clone(),
+        };
+        Ok(wait(
+            format!("{} {}", nodes.len(), state.as_str()),
+            &patience,
+            || look(&cluster, &nodes, state),
+        )
+        .await?)
     }
 }
 
@@ -135,17 +173,31 @@ async fn look(cluster: &Cluster, nodes: &[Arc<Node>], state: State) -> Attempt<(
         State::Ready => match cluster.ready_nodes().await {
             Err(why) => return Attempt::NotYet(why),
             Ok((ready, _)) => {
-                let is = |node: &Arc<Node>| if ready.contains(&node.name) { Ok(()) } else { Err("not Ready".to_owned()) };
+                let is = |node: &Arc<Node>| {
+                    if ready.contains(&node.name) {
+                        Ok(())
+                    } else {
+                        Err("not Ready".to_owned())
+                    }
+                };
                 nodes.iter().map(is).collect()
             }
         },
     };
-    let others: Vec<String> =
-        nodes.iter().zip(&seen).filter_map(|(node, seen)| Some(format!("{}: {}", node.name, seen.as_ref().err()?))).collect();
+    let others: Vec<String> = nodes
+        .iter()
+        .zip(&seen)
+        .filter_map(|(node, seen)| Some(format!("{}: {}", node.name, seen.as_ref().err()?)))
+        .collect();
     if others.is_empty() {
         return Attempt::Done(());
     }
-    Attempt::NotYet(format!("{} of {}, {}", nodes.len() - others.len(), nodes.len(), others.join(", ")))
+    Attempt::NotYet(format!(
+        "{} of {}, {}",
+        nodes.len() - others.len(),
+        nodes.len(),
+        others.join(", ")
+    ))
 }
 
 async fn running(node: &Node) -> Result<(), String> {
@@ -158,8 +210,14 @@ async fn running(node: &Node) -> Result<(), String> {
     };
     match up {
         // the node was restarted in the meantime
-        Err(AgentError::Lost { .. }) => node.renew(ASK).await.map_err(|e| e.to_string()).and(Err("its agent was lost".into())),
-        answer @ (Ok(()) | Err(AgentError::Refused { .. } | AgentError::Late { .. })) => answer.map_err(|e| e.to_string()),
+        Err(AgentError::Lost { .. }) => node
+            .renew(ASK)
+            .await
+            .map_err(|e| e.to_string())
+            .and(Err("its agent was lost".into())),
+        answer @ (Ok(()) | Err(AgentError::Refused { .. } | AgentError::Late { .. })) => {
+            answer.map_err(|e| e.to_string())
+        }
     }
 }
 
@@ -169,6 +227,11 @@ async fn voter(node: &Node) -> Result<(), String> {
         return Err("a worker has no etcd member".into());
     }
     let members = member_list(node, ASK).await?;
-    let votes = Member::of_node(&members, &node.name, node.address).is_some_and(|member| member.started() && !member.learner);
-    if votes { Ok(()) } else { Err("its own list does not show it as a voter".into()) }
+    let votes = Member::of_node(&members, &node.name, node.address)
+        .is_some_and(|member| member.started() && !member.learner);
+    if votes {
+        Ok(())
+    } else {
+        Err("its own list does not show it as a voter".into())
+    }
 }

@@ -84,12 +84,19 @@ impl World {
 
     /// Removes the cluster's secrets from texts.
     pub fn redactor(&self) -> Redactor {
-        self.cluster.as_deref().map(Cluster::redactor).unwrap_or_default()
+        self.cluster
+            .as_deref()
+            .map(Cluster::redactor)
+            .unwrap_or_default()
     }
 
     /// The Kubernetes version, if it is known before the nodes are created.
     pub fn kubernetes(&self) -> Option<&str> {
-        let made = self.cluster.as_ref().map(|cluster| cluster.kubernetes.as_str()).or(self.images.kubernetes.as_deref());
+        let made = self
+            .cluster
+            .as_ref()
+            .map(|cluster| cluster.kubernetes.as_str())
+            .or(self.images.kubernetes.as_deref());
         // empty for clusters with only etcd
         made.filter(|version| !version.is_empty())
     }
@@ -110,9 +117,22 @@ impl World {
     }
 
     /// Waits until a check succeeds, and reports it.
-    pub(super) async fn until(&self, what: &str, limit: Duration, stop: &Stop, check: impl AsyncFn() -> Result<(), String>) -> Result<()> {
-        let patience = Patience { limit, every: EVERY, stop: stop.soft.clone() };
-        wait(what, &patience, || async { check().await.map_or_else(Attempt::NotYet, Attempt::Done) }).await?;
+    pub(super) async fn until(
+        &self,
+        what: &str,
+        limit: Duration,
+        stop: &Stop,
+        check: impl AsyncFn() -> Result<(), String>,
+    ) -> Result<()> {
+        let patience = Patience {
+            limit,
+            every: EVERY,
+            stop: stop.soft.clone(),
+        };
+        wait(what, &patience, || async {
+            check().await.map_or_else(Attempt::NotYet, Attempt::Done)
+        })
+        .await?;
         self.events.note(what);
         Ok(())
     }
@@ -138,9 +158,18 @@ pub(super) struct Commands {
 impl Commands {
     pub(super) fn of(world: &World, cluster: &Cluster, stop: &Stop) -> Result<Self> {
         let overrides = &world.kubeadm_overrides;
-        let policy =
-            |node: &String, version: &str| overrides.policy(version).map_err(|why| KubeadmError::Config { node: node.clone(), why });
-        let others = cluster.skew.iter().map(|(node, version)| Ok((node.clone(), policy(node, version)?)));
+        let policy = |node: &String, version: &str| {
+            overrides
+                .policy(version)
+                .map_err(|why| KubeadmError::Config {
+                    node: node.clone(),
+                    why,
+                })
+        };
+        let others = cluster
+            .skew
+            .iter()
+            .map(|(node, version)| Ok((node.clone(), policy(node, version)?)));
         Ok(Self {
             shared: Shared {
                 kubernetes: cluster.kubernetes.clone(),
@@ -155,7 +184,12 @@ impl Commands {
             },
             policy: policy(&cluster.first().name, &cluster.kubernetes)?,
             others: others.collect::<Result<_, KubeadmError>>()?,
-            kubeadm: Kubeadm { events: world.events.clone(), redact: cluster.redactor(), stop: stop.clone(), level: overrides.level() },
+            kubeadm: Kubeadm {
+                events: world.events.clone(),
+                redact: cluster.redactor(),
+                stop: stop.clone(),
+                level: overrides.level(),
+            },
             inspects_nodes: world.inspects_nodes,
         })
     }
@@ -168,20 +202,46 @@ impl Commands {
     /// Inspects a control plane on which kubeadm has succeeded, if invariants need that. `began`: when the `work` began.
     pub(super) async fn inspect(&self, cluster: &Cluster, node: &Node, work: Work, began: Stamp) {
         if self.inspects_nodes {
-            let has_member = cluster.has_member(node) && self.shared.kubeadm_overrides.cluster_setting("/etcd/external").is_none();
-            NewControlPlane { cluster, node, work, began, has_member }.inspect(&self.kubeadm.events, &self.kubeadm.stop).await;
+            let has_member = cluster.has_member(node)
+                && self
+                    .shared
+                    .kubeadm_overrides
+                    .cluster_setting("/etcd/external")
+                    .is_none();
+            NewControlPlane {
+                cluster,
+                node,
+                work,
+                began,
+                has_member,
+            }
+            .inspect(&self.kubeadm.events, &self.kubeadm.stop)
+            .await;
         }
     }
 
     /// Waits until the Node object has its `podCIDR`. That is not kubeadm's work, so the step does not fail without it.
     pub(super) async fn wait_for_pod_cidr(&self, node: &Node) {
-        if let Some(Err(error)) = self.kubeadm.stop.soft.run_until_cancelled(node.wait_for_pod_cidr()).await {
-            self.kubeadm.events.warn(format!("{} has no podCIDR yet ({error}); see `journalctl -u joinder-pod-cidr` there", node.name));
+        if let Some(Err(error)) = self
+            .kubeadm
+            .stop
+            .soft
+            .run_until_cancelled(node.wait_for_pod_cidr())
+            .await
+        {
+            self.kubeadm.events.warn(format!(
+                "{} has no podCIDR yet ({error}); see `journalctl -u joinder-pod-cidr` there",
+                node.name
+            ));
         }
     }
 
     /// For API servers, which become ready some seconds after kubeadm has ended.
     pub(super) fn patience(&self) -> Patience {
-        Patience { limit: Duration::from_mins(2), every: Duration::from_millis(200), stop: self.kubeadm.stop.soft.clone() }
+        Patience {
+            limit: Duration::from_mins(2),
+            every: Duration::from_millis(200),
+            stop: self.kubeadm.stop.soft.clone(),
+        }
     }
 }

@@ -12,11 +12,16 @@ const FRAGMENTS: &str = " ,    ,\t,\n,\n\n,\r,a,1,1. ,1) ,- ,+ ,---,=,# ,> ,',\"
 
 /// For `proptest!`: the cases are the same in each run.
 pub(crate) fn seeded() -> Config {
-    Config { rng_seed: RngSeed::Fixed(SEED), failure_persistence: None, ..Config::default() }
+    Config {
+        rng_seed: RngSeed::Fixed(SEED),
+        failure_persistence: None,
+        ..Config::default()
+    }
 }
 
 pub(crate) fn texts() -> impl Strategy<Value = String> {
-    let fragment = proptest::sample::select(FRAGMENTS.split(',').collect::<Vec<_>>()).prop_map(str::to_owned);
+    let fragment =
+        proptest::sample::select(FRAGMENTS.split(',').collect::<Vec<_>>()).prop_map(str::to_owned);
     let piece = prop_oneof![5 => fragment, 1 => any::<char>().prop_map(String::from)];
     proptest::collection::vec(piece, 0..8).prop_map(|pieces| pieces.concat())
 }

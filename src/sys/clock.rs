@@ -22,21 +22,32 @@ pub struct Stamp {
 impl Stamp {
     /// Now, on both clocks.
     pub fn now() -> Self {
-        Self { mono: mono_ns(), wall: Timestamp::now() }
+        Self {
+            mono: mono_ns(),
+            wall: Timestamp::now(),
+        }
     }
 
     /// The time of a wall clock stamp, assuming that the clock was not changed since.
     pub fn of_wall(wall: Timestamp) -> Self {
         let now = Self::now();
         let ago = now.wall.as_nanosecond() - wall.as_nanosecond();
-        Self { mono: u64::try_from(i128::from(now.mono) - ago).unwrap_or(0), wall }
+        Self {
+            mono: u64::try_from(i128::from(now.mono) - ago).unwrap_or(0),
+            wall,
+        }
     }
 
     /// This time plus a duration.
     #[must_use]
     pub fn after(self, time: Duration) -> Self {
-        let mono = self.mono.saturating_add(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
-        Self { mono, wall: self.wall.checked_add(time).unwrap_or(self.wall) }
+        let mono = self
+            .mono
+            .saturating_add(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
+        Self {
+            mono,
+            wall: self.wall.checked_add(time).unwrap_or(self.wall),
+        }
     }
 
     /// Time from `earlier` to `self` on the monotonic clock; zero when `earlier` is later.
@@ -47,7 +58,9 @@ impl Stamp {
 
 fn mono_ns() -> u64 {
     // CLOCK_MONOTONIC always exists on Linux; 0 keeps the stamp readable if it ever does not.
-    clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(0, |time| u64::try_from(Duration::from(time).as_nanos()).unwrap_or(0))
+    clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(0, |time| {
+        u64::try_from(Duration::from(time).as_nanos()).unwrap_or(0)
+    })
 }
 
 /// A duration as displayed: `83.4s`, `2m03s`, `412ms`.
@@ -67,9 +80,15 @@ mod tests {
 
     #[test]
     fn durations_read_like_a_person_says_them() {
-        for (ms, want) in
-            [(0, "0ms"), (412, "412ms"), (999, "999ms"), (1_000, "1.0s"), (83_440, "83.4s"), (123_000, "2m03s"), (600_000, "10m")]
-        {
+        for (ms, want) in [
+            (0, "0ms"),
+            (412, "412ms"),
+            (999, "999ms"),
+            (1_000, "1.0s"),
+            (83_440, "83.4s"),
+            (123_000, "2m03s"),
+            (600_000, "10m"),
+        ] {
             assert_eq!(human(Duration::from_millis(ms)), want);
         }
     }
@@ -79,8 +98,15 @@ mod tests {
         let now = Stamp::now();
         let before = Stamp::of_wall(now.wall - Duration::from_secs(2));
         let apart = now.since(before);
-        assert!(apart > Duration::from_millis(1_900) && apart < Duration::from_millis(2_100), "{apart:?}");
-        assert_eq!(Stamp::of_wall(Timestamp::UNIX_EPOCH).mono, 0, "before the machine booted");
+        assert!(
+            apart > Duration::from_millis(1_900) && apart < Duration::from_millis(2_100),
+            "{apart:?}"
+        );
+        assert_eq!(
+            Stamp::of_wall(Timestamp::UNIX_EPOCH).mono,
+            0,
+            "before the machine booted"
+        );
     }
 
     #[test]

@@ -1,5 +1,8 @@
 //! The only place that reads environment variables.
-#![expect(clippy::disallowed_methods, reason = "this file is the owner of the environment")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this file is the owner of the environment"
+)]
 
 use std::path::PathBuf;
 
@@ -10,7 +13,9 @@ pub fn var(name: &str) -> Option<String> {
 
 /// All variables that are valid UTF-8.
 pub fn all() -> std::collections::BTreeMap<String, String> {
-    std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?))).collect()
+    std::env::vars_os()
+        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+        .collect()
 }
 
 /// `$XDG_CACHE_HOME/joinder`, or `~/.cache/joinder`, or a folder below the temporary folder.

@@ -16,11 +16,15 @@ use tempfile::NamedTempFile;
 pub fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
     use std::os::unix::fs::PermissionsExt;
     replaceable(path)?;
-    let dir = path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let dir = path
+        .parent()
+        .filter(|p| !p.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
     std::fs::create_dir_all(dir)?;
     let mut file = NamedTempFile::new_in(dir)?;
     file.write_all(bytes)?;
-    file.as_file().set_permissions(std::fs::Permissions::from_mode(mode))?;
+    file.as_file()
+        .set_permissions(std::fs::Permissions::from_mode(mode))?;
     file.persist(path).map_err(|e| e.error)?;
     Ok(())
 }
@@ -30,12 +34,22 @@ pub fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
 /// # Errors
 /// If the path is not a regular file.
 pub fn open_regular(path: &Path) -> io::Result<File> {
-    let file = OpenOptions::new().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(path)?;
-    if file.metadata()?.is_file() { Ok(file) } else { Err(no_regular(path)) }
+    let file = OpenOptions::new()
+        .read(true)
+        .custom_flags(OFlag::O_NONBLOCK.bits())
+        .open(path)?;
+    if file.metadata()?.is_file() {
+        Ok(file)
+    } else {
+        Err(no_regular(path))
+    }
 }
 
 fn no_regular(path: &Path) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidInput, format!("{} is no regular file", path.display()))
+    io::Error::new(
+        io::ErrorKind::InvalidInput,
+        format!("{} is no regular file", path.display()),
+    )
 }
 
 /// Accepts a regular file, or a path that does not exist yet. Links are followed. A rename would replace a device with a file,
@@ -64,8 +78,20 @@ mod tests {
         write_atomic(&path, b"one", 0o600).expect("written");
         write_atomic(&path, b"two", 0o600).expect("written again");
         assert_eq!(std::fs::read(&path).expect("read"), b"two");
-        assert_eq!(std::fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
-        assert_eq!(std::fs::read_dir(path.parent().expect("sub")).expect("listed").count(), 1);
+        assert_eq!(
+            std::fs::metadata(&path)
+                .expect("there")
+                .permissions()
+                .mode()
+                & 0o777,
+            0o600
+        );
+        assert_eq!(
+            std::fs::read_dir(path.parent().expect("sub"))
+                .expect("listed")
+                .count(),
+            1
+        );
     }
 
     #[test]
@@ -78,7 +104,10 @@ mod tests {
             let refused = open_regular(path).expect_err("no file").to_string();
             assert_eq!(refused, format!("{} is no regular file", path.display()));
         }
-        assert_eq!(io::read_to_string(open_regular(&own).expect("a file")).expect("read"), "one");
+        assert_eq!(
+            io::read_to_string(open_regular(&own).expect("a file")).expect("read"),
+            "one"
+        );
     }
 
     #[test]
@@ -86,14 +115,20 @@ mod tests {
         use std::os::unix::fs::symlink;
         use std::os::unix::net::UnixListener;
         let dir = tempfile::tempdir().expect("a folder");
-        let [socket, null, own, link] = ["socket", "null", "own", "link"].map(|name| dir.path().join(name));
+        let [socket, null, own, link] =
+            ["socket", "null", "own", "link"].map(|name| dir.path().join(name));
         let _bound = UnixListener::bind(&socket).expect("bound");
         symlink("/dev/null", &null).expect("linked");
         for path in [&socket, &null] {
             let before = std::fs::symlink_metadata(path).expect("there").file_type();
-            let refused = write_atomic(path, b"one", 0o600).expect_err("no file").to_string();
+            let refused = write_atomic(path, b"one", 0o600)
+                .expect_err("no file")
+                .to_string();
             assert_eq!(refused, format!("{} is no regular file", path.display()));
-            assert_eq!(std::fs::symlink_metadata(path).expect("there").file_type(), before);
+            assert_eq!(
+                std::fs::symlink_metadata(path).expect("there").file_type(),
+                before
+            );
         }
         std::fs::write(&own, "one").expect("written");
         symlink(&own, &link).expect("linked");

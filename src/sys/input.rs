@@ -18,28 +18,61 @@ const SIGNATURE_LENGTH: u64 = 6;
 /// What a file's first bytes say about it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Format {
-    Utf8 { mark_length: usize },
-    Utf16 { mark_length: usize, is_big_endian: bool },
+    Utf8 {
+        mark_length: usize,
+    },
+    Utf16 {
+        mark_length: usize,
+        is_big_endian: bool,
+    },
     Gzip,
-    Unsupported { what: &'static str, advice: &'static str },
+    Unsupported {
+        what: &'static str,
+        advice: &'static str,
+    },
 }
 
 impl Format {
     fn of(start: &[u8]) -> Self {
         match start {
             [0x1f, 0x8b, ..] => Self::Gzip,
-            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Unsupported { what: "compressed with zstd", advice: "unpack it with `zstd -d`" },
-            [0xfd, b'7', b'z', b'X', b'Z', ..] => Self::Unsupported { what: "compressed with xz", advice: "unpack it with `xz -d`" },
-            [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A'] => {
-                Self::Unsupported { what: "compressed with bzip2", advice: "unpack it with `bzip2 -d`" }
-            }
-            [b'P', b'K', 3, 4, ..] => Self::Unsupported { what: "a zip archive", advice: "unpack it with `unzip`" },
-            [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Self::Unsupported { what: "in UTF-32", advice: "save it as UTF-8" },
+            [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Unsupported {
+                what: "compressed with zstd",
+                advice: "unpack it with `zstd -d`",
+            },
+            [0xfd, b'7', b'z', b'X', b'Z', ..] => Self::Unsupported {
+                what: "compressed with xz",
+                advice: "unpack it with `xz -d`",
+            },
+            [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A'] => Self::Unsupported {
+                what: "compressed with bzip2",
+                advice: "unpack it with `bzip2 -d`",
+            },
+            [b'P', b'K', 3, 4, ..] => Self::Unsupported {
+                what: "a zip archive",
+                advice: "unpack it with `unzip`",
+            },
+            [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Self::Unsupported {
+                what: "in UTF-32",
+                advice: "save it as UTF-8",
+            },
             [0xef, 0xbb, 0xbf, ..] => Self::Utf8 { mark_length: 3 },
-            [0xff, 0xfe, ..] => Self::Utf16 { mark_length: 2, is_big_endian: false },
-            [0xfe, 0xff, ..] => Self::Utf16 { mark_length: 2, is_big_endian: true },
-            [1..=127, 0, 1..=127, 0, ..] => Self::Utf16 { mark_length: 0, is_big_endian: false },
-            [0, 1..=127, 0, 1..=127, ..] => Self::Utf16 { mark_length: 0, is_big_endian: true },
+            [0xff, 0xfe, ..] => Self::Utf16 {
+                mark_length: 2,
+                is_big_endian: false,
+            },
+            [0xfe, 0xff, ..] => Self::Utf16 {
+                mark_length: 2,
+                is_big_endian: true,
+            },
+            [1..=127, 0, 1..=127, 0, ..] => Self::Utf16 {
+                mark_length: 0,
+                is_big_endian: false,
+            },
+            [0, 1..=127, 0, 1..=127, ..] => Self::Utf16 {
+                mark_length: 0,
+                is_big_endian: true,
+            },
             _ => Self::Utf8 { mark_length: 0 },
         }
     }
@@ -55,7 +88,11 @@ pub fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
     if path == Path::new("-") {
         return decode(io::stdin());
     }
-    decode(if is_pipe(path) { File::open(path)? } else { open_regular(path)? })
+    decode(if is_pipe(path) {
+        File::open(path)?
+    } else {
+        open_regular(path)?
+    })
 }
 
 /// Reads a whole text of at most `max_bytes`, counted after it is unpacked.
@@ -66,7 +103,10 @@ pub fn read_to_string(path: &Path, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
     open(path)?.take(max_bytes + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > max_bytes {
-        return Err(io::Error::new(ErrorKind::FileTooLarge, format!("it is larger than {} MiB", max_bytes >> 20)));
+        return Err(io::Error::new(
+            ErrorKind::FileTooLarge,
+            format!("it is larger than {} MiB", max_bytes >> 20),
+        ));
     }
 
     String::from_utf8(bytes).map_err(|error| {
@@ -95,8 +135,14 @@ fn decode(reader: impl Read + 'static) -> io::Result<Box<dyn BufRead>> {
 /// The format, and a reader that begins at the first byte again.
 fn with_format<R: Read>(mut reader: R) -> io::Result<(Format, impl BufRead + use<R>)> {
     let mut start = Vec::new();
-    reader.by_ref().take(SIGNATURE_LENGTH).read_to_end(&mut start)?;
-    Ok((Format::of(&start), Cursor::new(start).chain(BufReader::new(reader))))
+    reader
+        .by_ref()
+        .take(SIGNATURE_LENGTH)
+        .read_to_end(&mut start)?;
+    Ok((
+        Format::of(&start),
+        Cursor::new(start).chain(BufReader::new(reader)),
+    ))
 }
 
 fn as_utf8(format: Format, mut text: impl BufRead + 'static) -> io::Result<Box<dyn BufRead>> {
@@ -105,11 +151,20 @@ fn as_utf8(format: Format, mut text: impl BufRead + 'static) -> io::Result<Box<d
             text.consume(mark_length);
             Ok(Box::new(text))
         }
-        Format::Utf16 { mark_length, is_big_endian } => {
+        Format::Utf16 {
+            mark_length,
+            is_big_endian,
+        } => {
             text.consume(mark_length);
-            Ok(Box::new(BufReader::new(Utf16Reader { bytes: text, is_big_endian, decoded: Cursor::default() })))
+            Ok(Box::new(BufReader::new(Utf16Reader {
+                bytes: text,
+                is_big_endian,
+                decoded: Cursor::default(),
+            })))
         }
-        Format::Gzip => Err(invalid("it is compressed twice; unpack it with `gzip -d`".to_owned())),
+        Format::Gzip => Err(invalid(
+            "it is compressed twice; unpack it with `gzip -d`".to_owned(),
+        )),
         Format::Unsupported { what, advice } => Err(invalid(format!("it is {what}; {advice}"))),
     }
 }
@@ -145,11 +200,22 @@ impl<R: Read> Utf16Reader<R> {
 
     fn read_units(&mut self, max_bytes: u64, units: &mut Vec<u16>) -> io::Result<()> {
         let mut bytes = Vec::new();
-        self.bytes.by_ref().take(max_bytes).read_to_end(&mut bytes)?;
+        self.bytes
+            .by_ref()
+            .take(max_bytes)
+            .read_to_end(&mut bytes)?;
 
-        let from_bytes = if self.is_big_endian { u16::from_be_bytes } else { u16::from_le_bytes };
+        let from_bytes = if self.is_big_endian {
+            u16::from_be_bytes
+        } else {
+            u16::from_le_bytes
+        };
         // a single last byte becomes half of a surrogate pair, which is invalid
-        units.extend(bytes.chunks(2).map(|pair| pair.try_into().map_or(0xdc00, from_bytes)));
+        units.extend(
+            bytes
+                .chunks(2)
+                .map(|pair| pair.try_into().map_or(0xdc00, from_bytes)),
+        );
         Ok(())
     }
 
@@ -237,10 +303,19 @@ mod tests {
     fn what_cannot_be_read_is_named_with_the_fix() {
         let compressed = gzip(b"version: 2\ntasks: []\n");
         for (bytes, message) in [
-            (&b"a: 1\nb: caf\xe9\n"[..], "line 2 is not UTF-8; save the file as UTF-8"),
+            (
+                &b"a: 1\nb: caf\xe9\n"[..],
+                "line 2 is not UTF-8; save the file as UTF-8",
+            ),
             (b"\xff\xfea\0b", "line 1 is not UTF-8"),
-            (b"\x28\xb5\x2f\xfd\x04\x58", "it is compressed with zstd; unpack it with `zstd -d`"),
-            (&compressed[..compressed.len() - 10], "its gzip data is cut off or damaged"),
+            (
+                b"\x28\xb5\x2f\xfd\x04\x58",
+                "it is compressed with zstd; unpack it with `zstd -d`",
+            ),
+            (
+                &compressed[..compressed.len() - 10],
+                "its gzip data is cut off or damaged",
+            ),
             (&gzip(&compressed), "it is compressed twice"),
             (&gzip(&vec![b'a'; 2 << 20]), "it is larger than 1 MiB"),
         ] {

@@ -66,7 +66,12 @@ impl Owner {
     /// This process.
     pub fn current() -> Self {
         let start = read_stat("self").and_then(|stat| proc::stat(&stat, START_TIME_FIELD));
-        Self { pid: std::process::id(), start: start.unwrap_or(UNKNOWN_START), boot: boot_id(), namespace: pid_namespace() }
+        Self {
+            pid: std::process::id(),
+            start: start.unwrap_or(UNKNOWN_START),
+            boot: boot_id(),
+            namespace: pid_namespace(),
+        }
     }
 
     /// Whether this process still runs.
@@ -93,14 +98,18 @@ impl Owner {
     }
 
     fn look_up(&self) -> Liveness {
-        let Ok(pid @ 1..) = i32::try_from(self.pid) else { return Liveness::Unknown(Uncertainty::Unidentified) };
+        let Ok(pid @ 1..) = i32::try_from(self.pid) else {
+            return Liveness::Unknown(Uncertainty::Unidentified);
+        };
 
         // No signal is sent. The kernel answers also where `hidepid` hides the processes of other users.
         if kill(Pid::from_raw(pid), None) == Err(Errno::ESRCH) {
             return Liveness::Ended;
         }
 
-        let Some(stat) = read_stat(&pid.to_string()) else { return Liveness::Unknown(Uncertainty::Hidden) };
+        let Some(stat) = read_stat(&pid.to_string()) else {
+            return Liveness::Unknown(Uncertainty::Hidden);
+        };
         match proc::stat::<u64>(&stat, START_TIME_FIELD) {
             Some(_) if self.start == UNKNOWN_START => Liveness::Unknown(Uncertainty::Unidentified),
             Some(start) if start == self.start => Liveness::Running,
@@ -112,7 +121,11 @@ impl Owner {
 
 impl fmt::Display for Owner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}@{}@{}", self.pid, self.start, self.boot, self.namespace)
+        write!(
+            f,
+            "{}@{}@{}@{}",
+            self.pid, self.start, self.boot, self.namespace
+        )
     }
 }
 
@@ -121,10 +134,19 @@ impl FromStr for Owner {
 
     fn from_str(text: &str) -> Result<Self, ParseOwnerError> {
         let parts: Vec<&str> = text.split('@').collect();
-        let [pid, start, boot, namespace] = parts[..] else { return Err(ParseOwnerError) };
-        let (Ok(pid), Ok(start)) = (pid.parse(), start.parse()) else { return Err(ParseOwnerError) };
+        let [pid, start, boot, namespace] = parts[..] else {
+            return Err(ParseOwnerError);
+        };
+        let (Ok(pid), Ok(start)) = (pid.parse(), start.parse()) else {
+            return Err(ParseOwnerError);
+        };
 
-        Ok(Self { pid, start, boot: boot.to_owned(), namespace: namespace.to_owned() })
+        Ok(Self {
+            pid,
+            start,
+            boot: boot.to_owned(),
+            namespace: namespace.to_owned(),
+        })
     }
 }
 
@@ -143,7 +165,10 @@ fn fingerprint(machine_id: &str, host_name: &str) -> Option<String> {
     }
 
     let digest = Sha256::digest(format!("joinder {machine_id} {host_name}"));
-    Some(format!("{:016x}", u64::from_be_bytes(*digest.first_chunk()?)))
+    Some(format!(
+        "{:016x}",
+        u64::from_be_bytes(*digest.first_chunk()?)
+    ))
 }
 
 /// When this machine was started, by its wall clock.
@@ -153,18 +178,26 @@ pub fn boot_time() -> Option<jiff::Timestamp> {
 }
 
 fn boot_id() -> String {
-    fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().chars().take(8).collect()
+    fs::read_to_string("/proc/sys/kernel/random/boot_id")
+        .unwrap_or_default()
+        .chars()
+        .take(8)
+        .collect()
 }
 
 /// The number of this process' PID namespace, as in `pid:[4026531836]`.
 fn pid_namespace() -> String {
     let link = fs::read_link("/proc/self/ns/pid").unwrap_or_default();
-    link.to_string_lossy().chars().filter(char::is_ascii_digit).collect()
+    link.to_string_lossy()
+        .chars()
+        .filter(char::is_ascii_digit)
+        .collect()
 }
 
 /// `/proc/PROCESS/stat`; `None` also if its id or start time would mean something else to other processes.
 fn read_stat(process: &str) -> Option<String> {
-    let is_own_proc = fs::read_link("/proc/self").ok()?.to_str() == Some(&std::process::id().to_string());
+    let is_own_proc =
+        fs::read_link("/proc/self").ok()?.to_str() == Some(&std::process::id().to_string());
     if !is_own_proc || is_boot_time_shifted() {
         return None;
     }
@@ -174,7 +207,10 @@ fn read_stat(process: &str) -> Option<String> {
 /// In a time namespace, the kernel adds an offset to all start times.
 fn is_boot_time_shifted() -> bool {
     let offsets = fs::read_to_string("/proc/self/timens_offsets").unwrap_or_default();
-    let offset = offsets.lines().find_map(|line| line.strip_prefix("boottime")).unwrap_or_default();
+    let offset = offsets
+        .lines()
+        .find_map(|line| line.strip_prefix("boottime"))
+        .unwrap_or_default();
     offset.split_whitespace().any(|number| number != "0")
 }
 
@@ -189,17 +225,50 @@ mod tests {
     #[test]
     fn a_process_has_ended_only_if_that_is_certain() {
         let me = Owner::current();
-        let ended = Owner { pid: UNUSED_PID, ..me.clone() };
+        let ended = Owner {
+            pid: UNUSED_PID,
+            ..me.clone()
+        };
 
         for (owner, liveness) in [
             (me.clone(), Liveness::Running),
             (ended.clone(), Liveness::Ended),
-            (Owner { start: me.start + 1, ..me.clone() }, Liveness::Ended),
-            (Owner { start: UNKNOWN_START, ..me.clone() }, Liveness::Unknown(Unidentified)),
+            (
+                Owner {
+                    start: me.start + 1,
+                    ..me.clone()
+                },
+                Liveness::Ended,
+            ),
+            (
+                Owner {
+                    start: UNKNOWN_START,
+                    ..me.clone()
+                },
+                Liveness::Unknown(Unidentified),
+            ),
             (Owner { pid: 0, ..me }, Liveness::Unknown(Unidentified)),
-            (Owner { boot: "00000000".into(), ..ended.clone() }, Liveness::Unknown(OtherKernel)),
-            (Owner { boot: String::new(), ..ended.clone() }, Liveness::Unknown(Unidentified)),
-            (Owner { namespace: "1".into(), ..ended }, Liveness::Unknown(OtherNamespace)),
+            (
+                Owner {
+                    boot: "00000000".into(),
+                    ..ended.clone()
+                },
+                Liveness::Unknown(OtherKernel),
+            ),
+            (
+                Owner {
+                    boot: String::new(),
+                    ..ended.clone()
+                },
+                Liveness::Unknown(Unidentified),
+            ),
+            (
+                Owner {
+                    namespace: "1".into(),
+                    ..ended
+                },
+                Liveness::Unknown(OtherNamespace),
+            ),
         ] {
             assert_eq!(owner.liveness(), liveness, "{owner}");
         }
@@ -225,6 +294,9 @@ mod tests {
         }
 
         let id = "0123456789abcdef".repeat(2);
-        assert_ne!(fingerprint(&id, "a").expect("valid"), fingerprint(&id, "b").expect("valid"));
+        assert_ne!(
+            fingerprint(&id, "a").expect("valid"),
+            fingerprint(&id, "b").expect("valid")
+        );
     }
 }

@@ -35,7 +35,10 @@ mod tests {
     #[test]
     fn a_packed_file_is_the_one_in_the_repository() {
         let text = packed!("images/etcd/3.6.16/go.sum").text().expect("whole");
-        assert!(text == include_str!("../../images/etcd/3.6.16/go.sum"), "{text}");
+        assert!(
+            text == include_str!("../../images/etcd/3.6.16/go.sum"),
+            "{text}"
+        );
     }
 
     #[test]

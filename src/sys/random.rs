@@ -30,7 +30,10 @@ pub fn hex(n: usize) -> io::Result<String> {
 }
 
 fn text(n: usize, alphabet: &[u8]) -> io::Result<String> {
-    Ok(bytes(n)?.into_iter().map(|b| char::from(alphabet[usize::from(b) % alphabet.len()])).collect())
+    Ok(bytes(n)?
+        .into_iter()
+        .map(|b| char::from(alphabet[usize::from(b) % alphabet.len()]))
+        .collect())
 }
 
 /// A random seed of 32 bits, short enough to type.
@@ -38,5 +41,7 @@ fn text(n: usize, alphabet: &[u8]) -> io::Result<String> {
 /// # Errors
 /// As [`bytes`].
 pub fn seed() -> io::Result<u64> {
-    Ok(bytes(4)?.into_iter().fold(0, |seed, byte| seed << 8 | u64::from(byte)))
+    Ok(bytes(4)?
+        .into_iter()
+        .fold(0, |seed, byte| seed << 8 | u64::from(byte)))
 }

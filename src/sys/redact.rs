@@ -41,7 +41,13 @@ impl Redactor {
     /// Empty secrets are ignored. The base64 form of each is replaced too, as used in Secret objects.
     pub fn new(secrets: impl IntoIterator<Item = String>) -> Self {
         let both = |s: String| [STANDARD.encode(&s), s];
-        Self(secrets.into_iter().filter(|s| !s.is_empty()).flat_map(both).collect())
+        Self(
+            secrets
+                .into_iter()
+                .filter(|s| !s.is_empty())
+                .flat_map(both)
+                .collect(),
+        )
     }
 
     /// `text`, of one or many lines, without the secrets.
@@ -50,8 +56,15 @@ impl Redactor {
         let mut kept: Vec<String> = Vec::new();
         for line in text.split_inclusive('\n') {
             // The text begins in the middle of a key: the lines above its end belong to the key.
-            if lines.block == Block::None && has_key("-----END ", line) && !has_key("-----BEGIN ", line) {
-                for before in kept.iter_mut().rev().take_while(|line| is_base64(line.trim()) || line.trim() == MASK) {
+            if lines.block == Block::None
+                && has_key("-----END ", line)
+                && !has_key("-----BEGIN ", line)
+            {
+                for before in kept
+                    .iter_mut()
+                    .rev()
+                    .take_while(|line| is_base64(line.trim()) || line.trim() == MASK)
+                {
                     *before = ending(MASK, before);
                 }
             }
@@ -62,12 +75,21 @@ impl Redactor {
 
     /// Returns a redactor for text that arrives line by line.
     pub fn lines(&self) -> Lines<'_> {
-        Lines { secrets: &self.0, block: Block::None, held: String::new(), hidden: false, masks_variables: true }
+        Lines {
+            secrets: &self.0,
+            block: Block::None,
+            held: String::new(),
+            hidden: false,
+            masks_variables: true,
+        }
     }
 
     /// The same for output that expectations search. It keeps the values of secret variables, which are masked when it is published.
     pub fn lines_to_judge(&self) -> Lines<'_> {
-        Lines { masks_variables: false, ..self.lines() }
+        Lines {
+            masks_variables: false,
+            ..self.lines()
+        }
     }
 }
 
@@ -108,7 +130,9 @@ impl Lines<'_> {
             return self.apply(&whole);
         }
         let clean = self.clone().apply(&whole);
-        let mut cuts = (1..=TRIES).map(|n| whole.floor_char_boundary(whole.len().saturating_sub(HELD + (n - 1) * HELD / TRIES)));
+        let mut cuts = (1..=TRIES).map(|n| {
+            whole.floor_char_boundary(whole.len().saturating_sub(HELD + (n - 1) * HELD / TRIES))
+        });
         // A cut is safe if both sides, processed separately, give the same text as the whole.
         let harmless = cuts.find_map(|cut| {
             let (front, back) = whole.split_at(cut);
@@ -134,13 +158,26 @@ impl Lines<'_> {
         let bare = line.trim();
         match block {
             // A log puts a prefix before each line, so only the last word is checked.
-            Block::Key if has_key("-----END ", line) || is_base64(last_word(bare)) || is_pem_header(bare) => return ending(MASK, line),
+            Block::Key
+                if has_key("-----END ", line)
+                    || is_base64(last_word(bare))
+                    || is_pem_header(bare) =>
+            {
+                return ending(MASK, line);
+            }
             // A full line of a PEM block whose beginning is missing, or a certificate key alone on its line.
             Block::None if bare.len() == PEM_WIDTH && is_base64(bare) => return ending(MASK, line),
             _ => {}
         }
-        let line = if self.masks_variables { replace_known(line) } else { line.into() };
-        let known = self.secrets.iter().fold(line.into_owned(), |text, secret| text.replace(secret, MASK));
+        let line = if self.masks_variables {
+            replace_known(line)
+        } else {
+            line.into()
+        };
+        let known = self
+            .secrets
+            .iter()
+            .fold(line.into_owned(), |text, secret| text.replace(secret, MASK));
         values(&mask_words(&mask_keys_in_line(&known)))
     }
 }
@@ -148,12 +185,20 @@ impl Lines<'_> {
 impl Block {
     fn after(self, line: &str) -> Self {
         let ends = line.rfind("-----END ");
-        match line.rfind("-----BEGIN ").filter(|begin| ends.is_none_or(|end| end < *begin)) {
+        match line
+            .rfind("-----BEGIN ")
+            .filter(|begin| ends.is_none_or(|end| end < *begin))
+        {
             Some(begin) if has_key("-----BEGIN ", &line[begin..]) => Self::Key,
             Some(_) => Self::Other,
             None if ends.is_some() => Self::None,
             // Only the last line of a key is shorter. If its end is missing, the following output is still shown.
-            None if self == Self::Key && !is_pem_header(line.trim()) && !is_whole_line(last_word(line)) => Self::None,
+            None if self == Self::Key
+                && !is_pem_header(line.trim())
+                && !is_whole_line(last_word(line)) =>
+            {
+                Self::None
+            }
             None => self,
         }
     }
@@ -166,7 +211,12 @@ fn is_whole_line(text: &str) -> bool {
 
 /// Is there a line that begins or ends a private key?
 fn has_key(edge: &str, text: &str) -> bool {
-    text.find(edge).is_some_and(|at| text[at..].split("-----").nth(1).is_some_and(|name| name.ends_with("PRIVATE KEY")))
+    text.find(edge).is_some_and(|at| {
+        text[at..]
+            .split("-----")
+            .nth(1)
+            .is_some_and(|name| name.ends_with("PRIVATE KEY"))
+    })
 }
 
 /// A header line of an old encrypted key, or the empty line after it.
@@ -195,8 +245,13 @@ fn values(line: &str) -> String {
         let mut from = 0;
         while let Some(at) = out[from..].find(key).map(|at| from + at) {
             let behind = at + key.len();
-            let alone = out[..at].chars().next_back().is_none_or(|c| !c.is_alphanumeric());
-            let gap = out[behind..].find(|c: char| !matches!(c, ' ' | '\t' | '"' | '\'' | ':' | '=' | '\\' | '[')).unwrap_or(0);
+            let alone = out[..at]
+                .chars()
+                .next_back()
+                .is_none_or(|c| !c.is_alphanumeric());
+            let gap = out[behind..]
+                .find(|c: char| !matches!(c, ' ' | '\t' | '"' | '\'' | ':' | '=' | '\\' | '['))
+                .unwrap_or(0);
             let value = behind + gap;
             let length = out[value..].find(ends_value).unwrap_or(out.len() - value);
             from = behind;
@@ -221,7 +276,10 @@ mod tests {
     /// As long as a real key, with all lines different.
     fn pem(name: &str) -> String {
         let body: Vec<String> = (0..24).map(|n| STANDARD.encode([n; 48])).collect();
-        format!("-----BEGIN {name}-----\n{}\nAbC0+/==\n-----END {name}-----\n", body.join("\n"))
+        format!(
+            "-----BEGIN {name}-----\n{}\nAbC0+/==\n-----END {name}-----\n",
+            body.join("\n")
+        )
     }
 
     fn shapes(text: &str) -> String {
@@ -231,28 +289,63 @@ mod tests {
     #[test]
     fn replaces_every_occurrence() {
         let redact = Redactor::new(["short one".into(), String::new()]);
-        assert_eq!(redact.apply("--token short one again short one"), "--token [redacted] again [redacted]");
-        assert_eq!(redact.apply(&format!("data: {}", STANDARD.encode("short one"))), "data: [redacted]");
+        assert_eq!(
+            redact.apply("--token short one again short one"),
+            "--token [redacted] again [redacted]"
+        );
+        assert_eq!(
+            redact.apply(&format!("data: {}", STANDARD.encode("short one"))),
+            "data: [redacted]"
+        );
     }
 
     #[test]
     fn what_looks_like_a_secret_is_one() {
         let hex = "0123456789abcdef".repeat(4);
         let key = STANDARD.encode(pem("EC PRIVATE KEY"));
-        let jwt = format!("eyJ{}.eyJ{}.{}", "a".repeat(20), "b".repeat(20), "c".repeat(20));
+        let jwt = format!(
+            "eyJ{}.eyJ{}.{}",
+            "a".repeat(20),
+            "b".repeat(20),
+            "c".repeat(20)
+        );
         for (text, want) in [
-            (format!("kubeadm join --token {TOKEN} 10.0.0.1:6443"), "kubeadm join --token [redacted] 10.0.0.1:6443"),
+            (
+                format!("kubeadm join --token {TOKEN} 10.0.0.1:6443"),
+                "kubeadm join --token [redacted] 10.0.0.1:6443",
+            ),
             (format!("token={TOKEN}, x"), "token=[redacted], x"),
-            (format!("\"token\":\"{TOKEN}\"}}"), "\"token\":\"[redacted]\"}"),
+            (
+                format!("\"token\":\"{TOKEN}\"}}"),
+                "\"token\":\"[redacted]\"}",
+            ),
             (format!("found {TOKEN}."), "found [redacted]."),
-            (format!("--certificate-key {hex}"), "--certificate-key [redacted]"),
-            (format!("certificateKey: {hex}\nx"), "certificateKey: [redacted]\nx"),
-            (format!("\t--control-plane --certificate-key {hex}\r\n"), "\t--control-plane --certificate-key [redacted]\r\n"),
+            (
+                format!("--certificate-key {hex}"),
+                "--certificate-key [redacted]",
+            ),
+            (
+                format!("certificateKey: {hex}\nx"),
+                "certificateKey: [redacted]\nx",
+            ),
+            (
+                format!("\t--control-plane --certificate-key {hex}\r\n"),
+                "\t--control-plane --certificate-key [redacted]\r\n",
+            ),
             (format!("{hex}\n"), "[redacted]\n"),
-            (format!("    client-key-data: {key}\n"), "    client-key-data: [redacted]\n"),
-            (format!("{{\"client-key-data\":\"{key}\"}}"), "{\"client-key-data\":\"[redacted]\"}"),
+            (
+                format!("    client-key-data: {key}\n"),
+                "    client-key-data: [redacted]\n",
+            ),
+            (
+                format!("{{\"client-key-data\":\"{key}\"}}"),
+                "{\"client-key-data\":\"[redacted]\"}",
+            ),
             (format!("  ca.key: {key}"), "  ca.key: [redacted]"),
-            (format!("Authorization: Bearer {jwt}"), "Authorization: Bearer [redacted]"),
+            (
+                format!("Authorization: Bearer {jwt}"),
+                "Authorization: Bearer [redacted]",
+            ),
             (format!("data {jwt} end"), "data [redacted] end"),
             (
                 format!("a {} b", pem("PRIVATE KEY").replace('\n', "\\n")),
@@ -266,7 +359,10 @@ mod tests {
     #[test]
     fn what_is_none_stays() {
         let certificate = pem("CERTIFICATE");
-        let in_base64 = format!("certificate-authority-data: {}", STANDARD.encode(&certificate));
+        let in_base64 = format!(
+            "certificate-authority-data: {}",
+            STANDARD.encode(&certificate)
+        );
         for text in [
             certificate.as_str(),
             &in_base64,
@@ -290,28 +386,58 @@ mod tests {
         for cut in 0..whole.len() {
             for piece in [&whole[..cut], &whole[cut..]] {
                 let shown = shapes(piece);
-                assert!(!body.iter().any(|line| shown.contains(line)), "cut at {cut}: {shown}");
+                assert!(
+                    !body.iter().any(|line| shown.contains(line)),
+                    "cut at {cut}: {shown}"
+                );
             }
         }
         // with a prefix, as in a journal
-        let logged: String = whole.lines().map(|l| format!("Dec 01 node x[1]: {l}\n")).collect::<Vec<_>>().concat();
+        let logged: String = whole
+            .lines()
+            .map(|l| format!("Dec 01 node x[1]: {l}\n"))
+            .collect::<Vec<_>>()
+            .concat();
         let shown = shapes(&logged);
-        assert!(!body.iter().any(|line| shown.contains(line)) && shown.ends_with("after\n"), "{shown}");
+        assert!(
+            !body.iter().any(|line| shown.contains(line)) && shown.ends_with("after\n"),
+            "{shown}"
+        );
     }
 
     #[test]
     fn a_secret_across_the_cut_of_a_long_line_is_not_shown() {
-        let key = STANDARD.encode(format!("-----BEGIN RSA PRIVATE KEY-----\n{}", "MIIEow".repeat(400)));
+        let key = STANDARD.encode(format!(
+            "-----BEGIN RSA PRIVATE KEY-----\n{}",
+            "MIIEow".repeat(400)
+        ));
         let redact = Redactor::new(["a secret of words".to_owned()]);
-        for secret in ["a secret of words", "abcdef.0123456789abcdef", "\"password\": \"hunter2hunter2hunter2\"", &key] {
+        for secret in [
+            "a secret of words",
+            "abcdef.0123456789abcdef",
+            "\"password\": \"hunter2hunter2hunter2\"",
+            &key,
+        ] {
             for cut in (1..secret.len()).step_by(secret.len() / 16) {
                 let (before, behind) = secret.split_at(cut);
                 let first = format!("{}ä, {before}", "x y ".repeat(4 * 1024));
                 let second = format!("{behind}, ö{}", " x y".repeat(4 * 1024));
                 let mut lines = redact.lines();
-                let told = [lines.piece(&first, true), lines.piece(&second, true), lines.piece("end", false)];
-                assert_eq!(told.concat(), redact.apply(&(first + &second + "end")), "{cut} of {secret}");
-                assert!(told.concat().contains(MASK) && told.concat().ends_with("x yend") && told[0].len() > 8 * 1024);
+                let told = [
+                    lines.piece(&first, true),
+                    lines.piece(&second, true),
+                    lines.piece("end", false),
+                ];
+                assert_eq!(
+                    told.concat(),
+                    redact.apply(&(first + &second + "end")),
+                    "{cut} of {secret}"
+                );
+                assert!(
+                    told.concat().contains(MASK)
+                        && told.concat().ends_with("x yend")
+                        && told[0].len() > 8 * 1024
+                );
             }
         }
     }
@@ -321,7 +447,12 @@ mod tests {
         let redact = Redactor::default();
         let mut lines = redact.lines();
         let body = "Zm9v".repeat(4 * 1024);
-        let told = [format!("token: {body}"), body.clone(), format!("{body} end")].map(|text| lines.piece(&text, true));
+        let told = [
+            format!("token: {body}"),
+            body.clone(),
+            format!("{body} end"),
+        ]
+        .map(|text| lines.piece(&text, true));
         assert!(!told.concat().contains("Zm9v"), "{told:?}");
         assert_eq!(lines.piece("", false), " end");
     }

@@ -4,7 +4,9 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use hickory_resolver::config::{LookupIpStrategy, NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts};
+use hickory_resolver::config::{
+    LookupIpStrategy, NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts,
+};
 use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::op::Query;
@@ -37,10 +39,17 @@ impl Sources {
         // without a name server in resolv.conf, glibc asks this machine too
         let (servers, options) = system_conf::read_system_conf().unwrap_or_else(|_| {
             let local = NameServerConfig::udp_and_tcp(Ipv4Addr::LOCALHOST.into());
-            (ResolverConfig::from_parts(None, Vec::new(), vec![local]), ResolverOpts::default())
+            (
+                ResolverConfig::from_parts(None, Vec::new(), vec![local]),
+                ResolverOpts::default(),
+            )
         });
 
-        Self { hosts: Hosts::from_system().unwrap_or_default(), servers, options }
+        Self {
+            hosts: Hosts::from_system().unwrap_or_default(),
+            servers,
+            options,
+        }
     }
 
     async fn resolve(self, host: &str) -> Result<Vec<IpAddr>, ResolveError> {
@@ -55,18 +64,35 @@ impl Sources {
         }
 
         self.ask_servers(host).await.map_err(|error| {
-            let reason = if error.is_no_records_found() { "no such host".to_owned() } else { error.to_string() };
-            ResolveError { host: host.to_owned(), reason }
+            let reason = if error.is_no_records_found() {
+                "no such host".to_owned()
+            } else {
+                error.to_string()
+            };
+            ResolveError {
+                host: host.to_owned(),
+                reason,
+            }
         })
     }
 
     fn find_in_hosts(&self, host: &str) -> Vec<IpAddr> {
-        let Ok(name) = Name::from_str_relaxed(host) else { return Vec::new() };
+        let Ok(name) = Name::from_str_relaxed(host) else {
+            return Vec::new();
+        };
 
         let mut addresses = Vec::new();
         for kind in [RecordType::A, RecordType::AAAA] {
-            if let Some(lookup) = self.hosts.lookup_static_host(&Query::query(name.clone(), kind)) {
-                addresses.extend(lookup.answers().iter().filter_map(|record| record.data.ip_addr()));
+            if let Some(lookup) = self
+                .hosts
+                .lookup_static_host(&Query::query(name.clone(), kind))
+            {
+                addresses.extend(
+                    lookup
+                        .answers()
+                        .iter()
+                        .filter_map(|record| record.data.ip_addr()),
+                );
             }
         }
         addresses
@@ -75,7 +101,8 @@ impl Sources {
     async fn ask_servers(mut self, host: &str) -> Result<Vec<IpAddr>, NetError> {
         self.options.use_hosts_file = ResolveHosts::Never;
         self.options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-        let builder = TokioResolver::builder_with_config(self.servers, TokioRuntimeProvider::default());
+        let builder =
+            TokioResolver::builder_with_config(self.servers, TokioRuntimeProvider::default());
         let resolver = builder.with_options(self.options).build()?;
 
         // names of containers may have underscores
@@ -93,17 +120,33 @@ mod tests {
 
     use super::*;
 
-    const HOSTS: &str = "192.0.2.1 listed.corp.test listed # a comment\n2001:db8::1 both\n192.0.2.2 both\n";
+    const HOSTS: &str =
+        "192.0.2.1 listed.corp.test listed # a comment\n2001:db8::1 both\n192.0.2.2 both\n";
     const HEADER_LENGTH: usize = 12;
 
     /// Answers that each name in `corp.test` has the address 192.0.2.53, and that there are no others.
     fn answer(query: &[u8]) -> Vec<u8> {
-        let name_end = HEADER_LENGTH + query[HEADER_LENGTH..].iter().position(|byte| *byte == 0).expect("a name");
+        let name_end = HEADER_LENGTH
+            + query[HEADER_LENGTH..]
+                .iter()
+                .position(|byte| *byte == 0)
+                .expect("a name");
         let exists = query[..name_end].ends_with(b"\x04corp\x04test");
         let has_address = exists && query[name_end + 2] == 1;
 
         let mut reply = query[..name_end + 5].to_vec();
-        reply[2..HEADER_LENGTH].copy_from_slice(&[0x81, if exists { 0x80 } else { 0x83 }, 0, 1, 0, has_address.into(), 0, 0, 0, 0]);
+        reply[2..HEADER_LENGTH].copy_from_slice(&[
+            0x81,
+            if exists { 0x80 } else { 0x83 },
+            0,
+            1,
+            0,
+            has_address.into(),
+            0,
+            0,
+            0,
+            0,
+        ]);
         if has_address {
             reply.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 192, 0, 2, 53]);
         }
@@ -118,15 +161,29 @@ mod tests {
         serving.spawn(async move {
             let mut query = [0; 512];
             while let Ok((length, client)) = socket.recv_from(&mut query).await {
-                socket.send_to(&answer(&query[..length]), client).await.expect("sent");
+                socket
+                    .send_to(&answer(&query[..length]), client)
+                    .await
+                    .expect("sent");
             }
         });
 
         let mut hosts = Hosts::default();
         hosts.read_hosts_conf(HOSTS.as_bytes()).expect("valid");
-        let servers = ResolverConfig::from_parts(None, vec!["corp.test".parse().expect("a name")], vec![server]);
+        let servers = ResolverConfig::from_parts(
+            None,
+            vec!["corp.test".parse().expect("a name")],
+            vec![server],
+        );
 
-        match (Sources { hosts, servers, options: ResolverOpts::default() }).resolve(host).await {
+        match (Sources {
+            hosts,
+            servers,
+            options: ResolverOpts::default(),
+        })
+        .resolve(host)
+        .await
+        {
             Ok(addresses) => format!("{addresses:?}"),
             Err(error) => error.to_string(),
         }
@@ -143,7 +200,10 @@ mod tests {
             ("mirror.corp.test", "[192.0.2.53]"),
             ("proxy", "[192.0.2.53]"),
             ("my_proxy", "[192.0.2.53]"),
-            ("none.test.", "failed to lookup address information for none.test.: no such host"),
+            (
+                "none.test.",
+                "failed to lookup address information for none.test.: no such host",
+            ),
         ] {
             assert_eq!(resolved(host).await, expected, "{host}");
         }

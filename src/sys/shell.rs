@@ -7,7 +7,10 @@ use super::terminal::{is_invisible, plain};
 /// The word, quoted if a shell would change it. The result is one line that a terminal and a CI log show unchanged, so that it can be
 /// copied from there.
 pub fn quoted(word: &str) -> String {
-    let is_bare = !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c));
+    let is_bare = !word.is_empty()
+        && word
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c));
     if is_bare {
         word.to_owned()
     } else if word.contains('\n') || word.contains("##[") || plain(word) != word {
@@ -47,7 +50,10 @@ pub fn short<'a>(argv: impl IntoIterator<Item = &'a String>) -> String {
 
 /// A command as a line that can be pasted into a shell.
 pub fn line(argv: &[String]) -> String {
-    argv.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
+    argv.iter()
+        .map(|word| quoted(word))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[cfg(test)]
@@ -59,7 +65,13 @@ mod tests {
 
     #[test]
     fn only_what_a_shell_would_change_is_quoted() {
-        for (word, shown) in [("a-b/c=1,2", "a-b/c=1,2"), ("", "''"), ("a b", "'a b'"), ("it's", r"'it'\''s'"), ("$x", "'$x'")] {
+        for (word, shown) in [
+            ("a-b/c=1,2", "a-b/c=1,2"),
+            ("", "''"),
+            ("a b", "'a b'"),
+            ("it's", r"'it'\''s'"),
+            ("$x", "'$x'"),
+        ] {
             assert_eq!(quoted(word), shown);
         }
     }
@@ -74,8 +86,16 @@ mod tests {
             assert!(!shown.contains('\n') && !shown.contains("##["), "{shown}");
 
             let script = format!("printf '<%s>' {shown}");
-            let output = Command::new("bash").args(["-c", &script]).current_dir(&dir).output().expect("bash starts");
-            assert_eq!(String::from_utf8_lossy(&output.stdout), format!("<{word}>"), "{script}");
+            let output = Command::new("bash")
+                .args(["-c", &script])
+                .current_dir(&dir)
+                .output()
+                .expect("bash starts");
+            assert_eq!(
+                String::from_utf8_lossy(&output.stdout),
+                format!("<{word}>"),
+                "{script}"
+            );
         });
     }
 }

@@ -28,12 +28,20 @@ impl Handlers {
     /// # Errors
     /// If the system refuses.
     pub fn install() -> std::io::Result<Self> {
-        Ok(Self { int: signal(SignalKind::interrupt())?, term: signal(SignalKind::terminate())?, hup: signal(SignalKind::hangup())? })
+        Ok(Self {
+            int: signal(SignalKind::interrupt())?,
+            term: signal(SignalKind::terminate())?,
+            hup: signal(SignalKind::hangup())?,
+        })
     }
 
     /// Turns signals into stops while it is polled. The first signal is stored in `caught`.
     pub async fn listen(self, stop: Stop, caught: watch::Sender<Option<Caught>>) {
-        let Self { mut int, mut term, mut hup } = self;
+        let Self {
+            mut int,
+            mut term,
+            mut hup,
+        } = self;
         loop {
             let (which, again) = tokio::select! {
                 _ = int.recv() => (Caught::Interrupt, true),

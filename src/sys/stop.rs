@@ -43,14 +43,25 @@ impl Stop {
     pub fn new() -> Self {
         let hard = CancellationToken::new();
         let soft = hard.child_token();
-        let abort = Abort { root: soft.clone(), reason: Arc::default() };
-        Self { soft, hard, last: CancellationToken::new(), abort }
+        let abort = Abort {
+            root: soft.clone(),
+            reason: Arc::default(),
+        };
+        Self {
+            soft,
+            hard,
+            last: CancellationToken::new(),
+            abort,
+        }
     }
 
     /// A stop for part of the work: it ends with `self`, and can be ended separately.
     #[must_use]
     pub fn part(&self) -> Self {
-        Self { soft: self.soft.child_token(), ..self.clone() }
+        Self {
+            soft: self.soft.child_token(),
+            ..self.clone()
+        }
     }
 }
 

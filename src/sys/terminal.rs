@@ -10,7 +10,11 @@ pub fn plain(text: &str) -> String {
         match c {
             '\t' => shown.push_str("    "),
             '\n' => shown.push(c),
-            '\u{200c}' | '\u{200d}' if joins_symbols(&text[..index], &text[index + c.len_utf8()..]) => shown.push(c),
+            '\u{200c}' | '\u{200d}'
+                if joins_symbols(&text[..index], &text[index + c.len_utf8()..]) =>
+            {
+                shown.push(c)
+            }
             _ if is_invisible(c) => shown.extend(c.escape_default()),
             _ => shown.push(c),
         }
@@ -55,7 +59,10 @@ mod tests {
         for (text, want) in [
             ("\x1b[2Jcleared", "\\u{1b}[2Jcleared"),
             ("a\rb\tc\0", "a\\rb    c\\u{0}"),
-            ("\x1b[0;37mCGROUPS\x1b[0m: \x1b[32menabled", "CGROUPS: enabled"),
+            (
+                "\x1b[0;37mCGROUPS\x1b[0m: \x1b[32menabled",
+                "CGROUPS: enabled",
+            ),
             ("two\nlines", "two\nlines"),
             ("\u{202e}gpj.exe\u{200b}", "\\u{202e}gpj.exe\\u{200b}"),
             ("\u{fffe}\u{9b}31m", "\\u{fffe}\\u{9b}31m"),
@@ -70,7 +77,10 @@ mod tests {
     fn no_text_controls_a_terminal() {
         check_texts(2_000, |text| {
             let shown = plain(text);
-            assert!(!shown.contains(|c: char| c != '\n' && c.is_control() || c == '\u{202e}'), "{shown:?}");
+            assert!(
+                !shown.contains(|c: char| c != '\n' && c.is_control() || c == '\u{202e}'),
+                "{shown:?}"
+            );
             assert_eq!(plain(&shown), shown, "a second pass changes nothing");
         });
     }

@@ -99,7 +99,11 @@ pub struct Patience {
 ///
 /// # Errors
 /// [`WaitError::Stopped`] if the stop fires.
-pub async fn pause(what: impl Display, time: Duration, stop: &CancellationToken) -> Result<(), WaitError> {
+pub async fn pause(
+    what: impl Display,
+    time: Duration,
+    stop: &CancellationToken,
+) -> Result<(), WaitError> {
     tokio::select! {
         () = stop.cancelled() => Err(WaitError::Stopped { what: what.to_string() }),
         () = sleep(time) => Ok(()),
@@ -110,14 +114,21 @@ pub async fn pause(what: impl Display, time: Duration, stop: &CancellationToken)
 ///
 /// # Errors
 /// [`WaitError`] if the limit is reached, the condition can never hold, or the stop fires. A check that hangs is ended at the limit.
-pub async fn wait<T, F, Fut>(what: impl Display, patience: &Patience, mut look: F) -> Result<T, WaitError>
+pub async fn wait<T, F, Fut>(
+    what: impl Display,
+    patience: &Patience,
+    mut look: F,
+) -> Result<T, WaitError>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Attempt<T>>,
 {
     let limit = extended(patience.limit);
     let end = Instant::now() + limit;
-    let (mut first, mut last) = (None::<String>, "nothing: the first check did not return".to_owned());
+    let (mut first, mut last) = (
+        None::<String>,
+        "nothing: the first check did not return".to_owned(),
+    );
     loop {
         let seen = tokio::select! {
             biased;
@@ -126,7 +137,12 @@ where
         };
         match seen {
             Ok(Attempt::Done(value)) => return Ok(value),
-            Ok(Attempt::Never(why)) => return Err(WaitError::Never { what: what.to_string(), why }),
+            Ok(Attempt::Never(why)) => {
+                return Err(WaitError::Never {
+                    what: what.to_string(),
+                    why,
+                });
+            }
             Ok(Attempt::NotYet(saw)) => {
                 first.get_or_insert_with(|| saw.clone());
                 last = saw;
@@ -135,7 +151,12 @@ where
         }
         if Instant::now() + patience.every >= end {
             let first = first.unwrap_or_else(|| last.clone());
-            return Err(WaitError::TimedOut { what: what.to_string(), limit, first, last });
+            return Err(WaitError::TimedOut {
+                what: what.to_string(),
+                limit,
+                first,
+                last,
+            });
         }
         tokio::select! {
             () = patience.stop.cancelled() => {}
@@ -145,7 +166,11 @@ where
 }
 
 /// Takes samples until one is `enough`, the limit is reached or the stop fires; returns the last one. At least one is taken.
-pub async fn last_seen<T>(patience: &Patience, mut sample: impl AsyncFnMut() -> T, enough: impl Fn(&T) -> bool) -> T {
+pub async fn last_seen<T>(
+    patience: &Patience,
+    mut sample: impl AsyncFnMut() -> T,
+    enough: impl Fn(&T) -> bool,
+) -> T {
     let end = Instant::now() + extended(patience.limit);
     loop {
         let seen = sample().await;
@@ -165,7 +190,11 @@ mod tests {
     use super::*;
 
     fn patience(limit: u64) -> Patience {
-        Patience { limit: Duration::from_secs(limit), every: Duration::from_millis(500), stop: CancellationToken::new() }
+        Patience {
+            limit: Duration::from_secs(limit),
+            every: Duration::from_millis(500),
+            stop: CancellationToken::new(),
+        }
     }
 
     #[tokio::test(start_paused = true)]
@@ -178,12 +207,17 @@ mod tests {
         })
         .await
         .expect_err("it never holds");
-        assert_eq!(error.to_string(), "all members voting: not within 3.0s; first seen: 1 of 3; last seen: 2 of 3");
+        assert_eq!(
+            error.to_string(),
+            "all members voting: not within 3.0s; first seen: 1 of 3; last seen: 2 of 3"
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_look_that_hangs_is_cut_off() {
-        let error = wait("x", &patience(2), std::future::pending::<Attempt<()>>).await.expect_err("it hangs");
+        let error = wait("x", &patience(2), std::future::pending::<Attempt<()>>)
+            .await
+            .expect_err("it hangs");
         assert!(matches!(error, WaitError::TimedOut { .. }), "{error}");
     }
 
@@ -191,7 +225,11 @@ mod tests {
     async fn a_stop_ends_the_wait_at_once() {
         let patience = patience(60);
         patience.stop.cancel();
-        let error = wait("x", &patience, || async { Attempt::<()>::NotYet("y".into()) }).await.expect_err("stopped");
+        let error = wait("x", &patience, || async {
+            Attempt::<()>::NotYet("y".into())
+        })
+        .await
+        .expect_err("stopped");
         assert!(matches!(error, WaitError::Stopped { .. }), "{error}");
     }
 

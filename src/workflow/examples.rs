@@ -11,7 +11,10 @@ const PACKED: Packed = packed!("examples");
 pub(crate) fn examples() -> Vec<(String, String)> {
     let all = PACKED.text().unwrap_or_default();
     let parts: Vec<&str> = all.split_terminator('\0').collect();
-    parts.chunks_exact(2).map(|pair| (pair[0].to_owned(), pair[1].to_owned())).collect()
+    parts
+        .chunks_exact(2)
+        .map(|pair| (pair[0].to_owned(), pair[1].to_owned()))
+        .collect()
 }
 
 /// The text of an example, or what to do instead.
@@ -32,10 +35,24 @@ mod tests {
     #[test]
     fn an_example_is_found_by_its_name_and_a_typo_gets_the_right_one() {
         let text = example(Path::new("join/parallel")).expect("there");
-        assert!(include_str!("../../workflows/join/parallel.yaml").ends_with(&text) && text.contains("\nversion: 2\n"), "{text}");
+        assert!(
+            include_str!("../../workflows/join/parallel.yaml").ends_with(&text)
+                && text.contains("\nversion: 2\n"),
+            "{text}"
+        );
         // a file that is missing must not be replaced silently
-        assert_eq!(example(Path::new("join/parallel.yaml")), Err("did you mean the example join/parallel?".into()));
-        assert_eq!(example(Path::new("join/paralel")), Err("did you mean the example join/parallel?".into()));
-        assert!(example(Path::new("my.yaml")).expect_err("none").contains("get workflows"));
+        assert_eq!(
+            example(Path::new("join/parallel.yaml")),
+            Err("did you mean the example join/parallel?".into())
+        );
+        assert_eq!(
+            example(Path::new("join/paralel")),
+            Err("did you mean the example join/parallel?".into())
+        );
+        assert!(
+            example(Path::new("my.yaml"))
+                .expect_err("none")
+                .contains("get workflows")
+        );
     }
 }

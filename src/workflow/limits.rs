@@ -49,26 +49,46 @@ pub(crate) const MAX_PROBLEMS: usize = 100;
 
 impl Limit {
     const fn count(name: &'static str, max: usize) -> Self {
-        Self { name, max, counts_bytes: false }
+        Self {
+            name,
+            max,
+            counts_bytes: false,
+        }
     }
 
     const fn mebibytes(name: &'static str, max: usize) -> Self {
-        Self { name, max: max << 20, counts_bytes: true }
+        Self {
+            name,
+            max: max << 20,
+            counts_bytes: true,
+        }
     }
 
     /// As in `16 MiB` or `1000`.
     fn amount(self) -> String {
-        if self.counts_bytes { format!("{} MiB", self.max >> 20) } else { self.max.to_string() }
+        if self.counts_bytes {
+            format!("{} MiB", self.max >> 20)
+        } else {
+            self.max.to_string()
+        }
     }
 
     /// The message for input that is above it.
     pub fn exceeded(self) -> String {
-        format!("this exceeds the limit {:?} of {}", self.name, self.amount())
+        format!(
+            "this exceeds the limit {:?} of {}",
+            self.name,
+            self.amount()
+        )
     }
 
     /// Accepts a value up to the maximum.
     pub(crate) fn check(self, value: usize, place: Place) -> Result<(), Problem> {
-        if value <= self.max { Ok(()) } else { Err(Problem::at(place, self.exceeded())) }
+        if value <= self.max {
+            Ok(())
+        } else {
+            Err(Problem::at(place, self.exceeded()))
+        }
     }
 }
 
@@ -79,11 +99,23 @@ mod tests {
     #[test]
     fn the_documentation_has_each_limit_by_its_name() {
         let page = include_str!("../../docs/reference/limits.md").replace(',', "");
-        let of_files = [FILE_SIZE, EXPANDED_SIZE, VALUES, DEPTH, IMPORTS, IMPORT_DEPTH, VAR_DEPTH];
+        let of_files = [
+            FILE_SIZE,
+            EXPANDED_SIZE,
+            VALUES,
+            DEPTH,
+            IMPORTS,
+            IMPORT_DEPTH,
+            VAR_DEPTH,
+        ];
         let of_templates = [ONE_TEMPLATE_OUTPUT, TEMPLATE_DEPTH, TEMPLATE_OUTPUT];
         let of_runs = [CASES, PLANNED_TASKS, PLANNED_SIZE, ROUNDS, SCHEDULED_CASES];
         for limit in [&of_files[..], &of_templates, &of_runs].concat() {
-            assert!(page.contains(&format!("| {} | {} |", limit.name, limit.amount())), "{}", limit.name);
+            assert!(
+                page.contains(&format!("| {} | {} |", limit.name, limit.amount())),
+                "{}",
+                limit.name
+            );
         }
     }
 }

@@ -15,6 +15,6 @@ pub(crate) use file::{Findings, Path};
 pub use file::{Problems, suggestion};
 pub(crate) use value::as_text;
 pub use value::{
-    ClusterSpec, Comparable, Compare, Demand, Discovery, EtcdSpec, Load, Named, NodeVersion, Percent, Pick, Residue, Scalar, Selector,
-    Size, Span, Timeouts, When,
+    ClusterSpec, Comparable, Compare, Demand, Discovery, EtcdSpec, Load, Named, NodeVersion,
+    Percent, Pick, Residue, Scalar, Selector, Size, Span, Timeouts, When,
 };

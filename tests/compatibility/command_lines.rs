@@ -12,13 +12,21 @@ pub(crate) fn meaning(line: &str) -> Result<String, clap::Error> {
     let words: Vec<OsString> = split_words(line).into_iter().map(OsString::from).collect();
     match joinder::cli::parse(&words) {
         Ok(cli) => Ok(format!("{cli:?}")),
-        Err(error) if matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion) => Ok(error.to_string()),
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
+            ) =>
+        {
+            Ok(error.to_string())
+        }
         Err(error) => Err(error),
     }
 }
 
 pub(crate) fn assert_same_meaning(line: &str, other: &str) {
-    let [first, second] = [line, other].map(|line| meaning(line).unwrap_or_else(|error| panic!("{line}: {error}")));
+    let [first, second] =
+        [line, other].map(|line| meaning(line).unwrap_or_else(|error| panic!("{line}: {error}")));
     assert_eq!(first, second, "{line}");
 }
 
@@ -30,7 +38,11 @@ fn expand_block(block: &str) -> Vec<String> {
     let mut expanded = Vec::new();
     for command in commands {
         let has_program = command.starts_with("joinder ") || command.starts_with("kinder ");
-        let programs: &[&str] = if has_program { &[""] } else { &["joinder ", "kinder "] };
+        let programs: &[&str] = if has_program {
+            &[""]
+        } else {
+            &["joinder ", "kinder "]
+        };
         for program in programs {
             expanded.push(format!("{program}{command}"));
             expanded.extend(flags.iter().map(|flag| format!("{program}{command}{flag}")));
@@ -43,7 +55,12 @@ fn expand_block(block: &str) -> Vec<String> {
 fn every_released_command_line_is_accepted() {
     let mut lines = BTreeSet::new();
     for release in RELEASES {
-        lines.extend(release.read("command-lines.txt").split("\n\n").flat_map(expand_block));
+        lines.extend(
+            release
+                .read("command-lines.txt")
+                .split("\n\n")
+                .flat_map(expand_block),
+        );
     }
     assert!(lines.len() > 1000, "only {} lines", lines.len());
 
@@ -59,12 +76,18 @@ fn every_released_command_line_is_accepted() {
 #[test]
 fn defaults_stay() {
     for (command, defaults) in [
-        ("joinder create cluster", "--control-plane-nodes 1 --worker-nodes 0 --order parallel"),
+        (
+            "joinder create cluster",
+            "--control-plane-nodes 1 --worker-nodes 0 --order parallel",
+        ),
         ("joinder delete cluster", "--name joinder"),
         ("kinder delete cluster", "--name kind"),
         ("joinder qualify v1.37.3 --against v1.36.3", "--budget 2h"),
         ("joinder build etcd-image", "--source go"),
-        ("joinder build node-image-variant", "--with-kubeadm-additional-images=true"),
+        (
+            "joinder build node-image-variant",
+            "--with-kubeadm-additional-images=true",
+        ),
         ("joinder test e2e", "--conformance=true"),
         ("joinder get runs", "_artifacts"),
         ("joinder get build-artifacts v1.37.2", "."),
@@ -78,11 +101,17 @@ fn defaults_stay() {
 #[test]
 fn short_flags_keep_their_meaning() {
     for (short, long) in [
-        ("run a.yaml -n b -v --list -o json", "run a.yaml --name b --verbose --list --output json"),
+        (
+            "run a.yaml -n b -v --list -o json",
+            "run a.yaml --name b --verbose --list --output json",
+        ),
         ("create cluster -v", "create cluster --verbose"),
         ("delete clusters -A", "delete clusters --all"),
         ("exec -it cp1 bash", "exec --interactive --tty cp1 bash"),
-        ("do kubeadm-join -v 6", "do kubeadm-join --kubeadm-verbosity 6"),
+        (
+            "do kubeadm-join -v 6",
+            "do kubeadm-join --kubeadm-verbosity 6",
+        ),
     ] {
         assert_same_meaning(&format!("joinder {short}"), &format!("joinder {long}"));
     }

@@ -16,10 +16,14 @@ fn assert_keeps_fields(name: &str, today: &Value) {
 
 /// Checks `-o json` and `-o yaml` of a command.
 fn assert_output_keeps_fields(folder: &Folder, name: &str, arguments: &str, exit_code: i32) {
-    let json = folder.joinder(&format!("{arguments} -o json"), exit_code).stdout;
+    let json = folder
+        .joinder(&format!("{arguments} -o json"), exit_code)
+        .stdout;
     assert_keeps_fields(name, &parse_json(&json));
 
-    let yaml = folder.joinder(&format!("{arguments} -o yaml"), exit_code).stdout;
+    let yaml = folder
+        .joinder(&format!("{arguments} -o yaml"), exit_code)
+        .stdout;
     assert_keeps_fields(name, &serde_saphyr::from_str(&yaml).expect("YAML"));
 }
 
@@ -40,7 +44,10 @@ fn a_cluster_of_3386907_is_listed_with_the_same_fields() {
     assert_output_keeps_fields(&folder, "version", "version", 0);
     assert_output_keeps_fields(&folder, "get-clusters", "get clusters", 0);
     assert_output_keeps_fields(&folder, "get-nodes", "get nodes --name demo", 0);
-    assert_eq!(folder.joinder("get nodes --name demo", 0).stdout, "demo-control-plane-1\ndemo-lb\n");
+    assert_eq!(
+        folder.joinder("get nodes --name demo", 0).stdout,
+        "demo-control-plane-1\ndemo-lb\n"
+    );
 }
 
 /// `watch` needs running nodes, so this checks the type that it prints. `scripts/verify-compatibility` runs the command.
@@ -59,9 +66,27 @@ fn watch_keeps_its_fields() {
         db_size: Some(1),
         version: "3.6.16".into(),
     };
-    let usage = |component: &str| (component.to_owned(), Use { cores: Some(0.5), rss: 1, working_set: 1 });
-    let used = ["etcd", "kube-apiserver", "kubelet", "node"].map(usage).into();
-    let row = Row { node: "cp-1".into(), role: "control-plane".into(), state: "running".into(), why: None, member: Some(member), used };
+    let usage = |component: &str| {
+        (
+            component.to_owned(),
+            Use {
+                cores: Some(0.5),
+                rss: 1,
+                working_set: 1,
+            },
+        )
+    };
+    let used = ["etcd", "kube-apiserver", "kubelet", "node"]
+        .map(usage)
+        .into();
+    let row = Row {
+        node: "cp-1".into(),
+        role: "control-plane".into(),
+        state: "running".into(),
+        why: None,
+        member: Some(member),
+        used,
+    };
     let board = Board {
         at: jiff::Timestamp::UNIX_EPOCH,
         cluster: "demo".into(),
@@ -70,7 +95,11 @@ fn watch_keeps_its_fields() {
         learners: 1,
         leader: Some("cp-1".into()),
         term: Some(2),
-        slot: Some(Slot { holder: "cp-2".into(), started: true, seen_ms: 7 }),
+        slot: Some(Slot {
+            holder: "cp-2".into(),
+            started: true,
+            seen_ms: 7,
+        }),
         alarms: Vec::new(),
         clusters: vec!["1".into()],
         nodes: vec![row],
@@ -81,14 +110,35 @@ fn watch_keeps_its_fields() {
 
     assert_keeps_fields("watch", &printed);
     // the recorded cluster had no learner
-    assert_eq!(lost_fields(&json!({"holder": "cp-2", "started": true, "seen_ms": 7}), &printed["slot"]), [""; 0]);
+    assert_eq!(
+        lost_fields(
+            &json!({"holder": "cp-2", "started": true, "seen_ms": 7}),
+            &printed["slot"]
+        ),
+        [""; 0]
+    );
 }
 
 /// As for `watch`.
 #[test]
 fn advise_keeps_its_fields_and_answers() {
-    let rule = Finding { rule: "quorum", answer: Answer::Yes, saw: String::new(), remedy: None, source: String::new() };
+    let rule = Finding {
+        rule: "quorum",
+        answer: Answer::Yes,
+        saw: String::new(),
+        remedy: None,
+        source: String::new(),
+    };
 
-    assert_keeps_fields("advise", &json!(Advice { answer: Answer::Yes, rules: vec![rule] }));
-    assert_eq!(json!([Answer::Yes, Answer::No, Answer::CannotTell]), json!(["yes", "no", "cannot-tell"]));
+    assert_keeps_fields(
+        "advise",
+        &json!(Advice {
+            answer: Answer::Yes,
+            rules: vec![rule]
+        }),
+    );
+    assert_eq!(
+        json!([Answer::Yes, Answer::No, Answer::CannotTell]),
+        json!(["yes", "no", "cannot-tell"])
+    );
 }

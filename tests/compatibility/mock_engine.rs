@@ -5,13 +5,19 @@ use std::os::unix::net::{UnixListener, UnixStream};
 
 use super::support::{Folder, SECOND};
 
-const VERSION: &str = r#"{"Version":"20.10.24","ApiVersion":"1.41","MinAPIVersion":"1.12","Arch":"amd64"}"#;
+const VERSION: &str =
+    r#"{"Version":"20.10.24","ApiVersion":"1.41","MinAPIVersion":"1.12","Arch":"amd64"}"#;
 const INFO: &str = r#"{"CgroupVersion":"1"}"#;
 
 /// Answers on the folder's socket until the tests end.
 pub(crate) fn start(folder: &Folder) {
     let listener = UnixListener::bind(folder.path(Folder::SOCKET)).expect("bound");
-    std::thread::spawn(move || listener.incoming().flatten().for_each(|stream| answer(&stream)));
+    std::thread::spawn(move || {
+        listener
+            .incoming()
+            .flatten()
+            .for_each(|stream| answer(&stream))
+    });
 }
 
 fn answer(mut stream: &UnixStream) {
@@ -19,7 +25,12 @@ fn answer(mut stream: &UnixStream) {
     let request: Vec<String> = lines.take_while(|line| !line.is_empty()).collect();
 
     // joinder's first connection only tries the socket
-    let Some(path) = request.first().and_then(|line| line.split([' ', '?']).nth(1)) else { return };
+    let Some(path) = request
+        .first()
+        .and_then(|line| line.split([' ', '?']).nth(1))
+    else {
+        return;
+    };
     let (status, body) = match path {
         _ if path.ends_with("/version") => (200, VERSION.to_owned()),
         _ if path.ends_with("/info") => (200, INFO.to_owned()),
@@ -27,6 +38,9 @@ fn answer(mut stream: &UnixStream) {
         _ => (404, r#"{"message":"page not found"}"#.to_owned()),
     };
 
-    let headers = format!("Content-Type: application/json\r\nConnection: close\r\nContent-Length: {}", body.len());
+    let headers = format!(
+        "Content-Type: application/json\r\nConnection: close\r\nContent-Length: {}",
+        body.len()
+    );
     write!(stream, "HTTP/1.1 {status} Mock\r\n{headers}\r\n\r\n{body}").expect("written");
 }

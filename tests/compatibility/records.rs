@@ -13,7 +13,10 @@ use super::support::{FIRST, Folder, SECOND, lost_fields, parse_json, read_text};
 
 /// Runs of 3386907, in format 4: a join with a fault, and etcd without Kubernetes.
 const RUNS: [&str; 2] = ["runs/etcd-killed.jsonl.gz", "runs/etcd-grow.jsonl.gz"];
-const LEDGERS: [&str; 2] = ["docs/results/rounds/2026-12-21-parallel.jsonl", "docs/results/rounds/2026-12-25-late-machines.jsonl"];
+const LEDGERS: [&str; 2] = [
+    "docs/results/rounds/2026-12-21-parallel.jsonl",
+    "docs/results/rounds/2026-12-25-late-machines.jsonl",
+];
 
 /// Reads a record as `T`, and writes it again.
 fn assert_no_key_is_lost<T: Serialize + DeserializeOwned>(record: &str) {
@@ -27,20 +30,34 @@ fn assert_no_key_is_lost<T: Serialize + DeserializeOwned>(record: &str) {
 }
 
 fn warnings(stderr: &str) -> Vec<&str> {
-    stderr.lines().filter(|line| line.starts_with("warning:")).collect()
+    stderr
+        .lines()
+        .filter(|line| line.starts_with("warning:"))
+        .collect()
 }
 
 #[test]
 fn events_of_format_3_give_a_report() {
     let folder = FIRST.unpack();
-    for (run, result, missing) in [("joined", "exit code 0", 855), ("failed", "exit code 100", 755)] {
+    for (run, result, missing) in [
+        ("joined", "exit code 0", 855),
+        ("failed", "exit code 100", 755),
+    ] {
         let output = folder.joinder(&format!("report tests/data/{run}"), 0);
 
         assert!(output.stderr.contains(result), "{output:?}");
         // most samples were taken out of these records
-        assert_eq!(warnings(&output.stderr), [format!("warning: {missing} events are missing; the report is incomplete")]);
+        assert_eq!(
+            warnings(&output.stderr),
+            [format!(
+                "warning: {missing} events are missing; the report is incomplete"
+            )]
+        );
         for file in ["report.html", "trace.json", "junit_runner.xml"] {
-            assert!(folder.path(&format!("tests/data/{run}/{file}")).is_file(), "{run}: {file}");
+            assert!(
+                folder.path(&format!("tests/data/{run}/{file}")).is_file(),
+                "{run}: {file}"
+            );
         }
     }
 }
@@ -51,21 +68,31 @@ fn events_of_format_3_lose_no_key() {
     const MAX_BYTES: u64 = 130_000;
 
     let folder = FIRST.unpack();
-    let mut files = ["joined", "failed", "invariants"].map(|run| folder.path(&format!("tests/data/{run}/events.jsonl"))).to_vec();
-    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/runs")).expect("a folder").flatten() {
+    let mut files = ["joined", "failed", "invariants"]
+        .map(|run| folder.path(&format!("tests/data/{run}/events.jsonl")))
+        .to_vec();
+    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/runs"))
+        .expect("a folder")
+        .flatten()
+    {
         if entry.metadata().expect("a file").len() < MAX_BYTES {
             files.push(entry.path());
         }
     }
 
     for file in files {
-        read_text(&file).lines().for_each(assert_no_key_is_lost::<Entry>);
+        read_text(&file)
+            .lines()
+            .for_each(assert_no_key_is_lost::<Entry>);
     }
 }
 
 #[test]
 fn events_of_format_4_give_a_report_and_the_same_verdicts() {
-    for (run, result) in RUNS.into_iter().zip(["tasks 3 passed; verdicts 3 passed", "tasks 9 passed; verdicts 9 passed"]) {
+    for (run, result) in RUNS.into_iter().zip([
+        "tasks 3 passed; verdicts 3 passed",
+        "tasks 9 passed; verdicts 9 passed",
+    ]) {
         let folder = Folder::new();
         folder.write("run/events.jsonl", &SECOND.read(run));
 
@@ -92,7 +119,10 @@ fn a_verdict_whose_reason_had_other_words_gives_no_warning() {
 
     let output = folder.joinder("report run", 0);
 
-    assert!(output.stderr.contains("as an older version said it"), "{output:?}");
+    assert!(
+        output.stderr.contains("as an older version said it"),
+        "{output:?}"
+    );
     assert_eq!(warnings(&output.stderr), [""; 0]);
 }
 
@@ -100,7 +130,10 @@ fn a_verdict_whose_reason_had_other_words_gives_no_warning() {
 fn events_of_format_4_lose_no_key() {
     for run in RUNS {
         let events = SECOND.read(run);
-        assert_eq!(parse_json(events.lines().next().expect("an event"))["format"], 4);
+        assert_eq!(
+            parse_json(events.lines().next().expect("an event"))["format"],
+            4
+        );
         events.lines().for_each(assert_no_key_is_lost::<Entry>);
     }
 }
@@ -108,8 +141,14 @@ fn events_of_format_4_lose_no_key() {
 #[test]
 fn ledgers_lose_no_key() {
     let folder = SECOND.unpack();
-    for ledger in LEDGERS.map(|name| folder.read(name)).into_iter().chain([SECOND.read("qualify/rounds.jsonl.gz")]) {
-        ledger.lines().for_each(assert_no_key_is_lost::<LedgerEntry>);
+    for ledger in LEDGERS
+        .map(|name| folder.read(name))
+        .into_iter()
+        .chain([SECOND.read("qualify/rounds.jsonl.gz")])
+    {
+        ledger
+            .lines()
+            .for_each(assert_no_key_is_lost::<LedgerEntry>);
     }
 }
 
@@ -122,7 +161,12 @@ fn ledgers_are_counted_also_after_todays_program_has_appended_to_them() {
     let output = folder.joinder(&format!("report --rounds {}", LEDGERS.join(" ")), 0);
 
     assert_eq!(output.stderr, "");
-    assert!(output.stdout.contains("| join/parallel | v1.36.3 | 3.6.16 | 15 | 1 |"), "{output:?}");
+    assert!(
+        output
+            .stdout
+            .contains("| join/parallel | v1.36.3 | 3.6.16 | 15 | 1 |"),
+        "{output:?}"
+    );
     assert!(output.stdout.contains("| new/passes |"), "{output:?}");
     assert_eq!(output.stdout.matches("| join/late-machines ").count(), 12);
 }
@@ -130,9 +174,15 @@ fn ledgers_are_counted_also_after_todays_program_has_appended_to_them() {
 #[test]
 fn a_qualify_folder_gives_the_same_findings() {
     let folder = Folder::new();
-    folder.write("qualify/rounds.jsonl", &SECOND.read("qualify/rounds.jsonl.gz"));
+    folder.write(
+        "qualify/rounds.jsonl",
+        &SECOND.read("qualify/rounds.jsonl.gz"),
+    );
 
-    let output = folder.joinder("qualify v1.37.3 --against v1.36.3 --merge qualify/rounds.jsonl", 100);
+    let output = folder.joinder(
+        "qualify v1.37.3 --against v1.36.3 --merge qualify/rounds.jsonl",
+        100,
+    );
 
     assert_eq!(warnings(&output.stderr), [""; 0]);
     let released_page = SECOND.read("qualify/qualify.md.gz");
@@ -146,22 +196,49 @@ fn a_qualify_folder_gives_the_same_findings() {
 #[test]
 fn a_qualify_folder_continues_with_its_etcd_and_its_results() {
     let folder = Folder::new();
-    folder.write("qualify/rounds.jsonl", &SECOND.read("qualify/rounds.jsonl.gz"));
+    folder.write(
+        "qualify/rounds.jsonl",
+        &SECOND.read("qualify/rounds.jsonl.gz"),
+    );
 
-    let output = folder.joinder("qualify v1.37.3 --against v1.36.3 --artifacts qualify --dry-run", 0);
+    let output = folder.joinder(
+        "qualify v1.37.3 --against v1.36.3 --artifacts qualify --dry-run",
+        0,
+    );
 
     assert_eq!(warnings(&output.stderr), [""; 0]);
-    assert_eq!(output.stdout.matches("with etcd 3.6.16, as in the ledger").count(), 2, "{output:?}");
-    let new_results = output.stdout.lines().filter_map(|line| line.split("  ").filter(|cell| !cell.is_empty()).nth(1));
-    assert_eq!(new_results.filter(|result| result.contains("passed") || result.contains("failed")).count(), 37, "{output:?}");
+    assert_eq!(
+        output
+            .stdout
+            .matches("with etcd 3.6.16, as in the ledger")
+            .count(),
+        2,
+        "{output:?}"
+    );
+    let new_results = output
+        .stdout
+        .lines()
+        .filter_map(|line| line.split("  ").filter(|cell| !cell.is_empty()).nth(1));
+    assert_eq!(
+        new_results
+            .filter(|result| result.contains("passed") || result.contains("failed"))
+            .count(),
+        37,
+        "{output:?}"
+    );
 }
 
 /// The workflows in a section of the page of `qualify`, one for each case.
 fn tests_below<'a>(page: &'a str, heading: &str) -> Vec<&'a str> {
-    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap_or_default();
+    let section = page
+        .split("\n## ")
+        .find(|section| section.starts_with(heading))
+        .unwrap_or_default();
     let commands = section.split("`joinder run ").skip(1);
 
-    let mut workflows: Vec<&str> = commands.filter_map(|command| command.split_whitespace().next()).collect();
+    let mut workflows: Vec<&str> = commands
+        .filter_map(|command| command.split_whitespace().next())
+        .collect();
     workflows.sort_unstable();
     workflows
 }
@@ -173,10 +250,17 @@ fn a_saved_cluster_is_read_and_loses_no_key() {
 
     // only the size of a node's file is checked before the node starts
     let folder = Folder::new();
-    let size = parse_json(&description)["nodes"][0]["bytes"].as_u64().expect("a size");
+    let size = parse_json(&description)["nodes"][0]["bytes"]
+        .as_u64()
+        .expect("a size");
     folder.write("saved/cluster.json", &description);
-    fs::File::create(folder.path("saved/node-1.tar")).and_then(|file| file.set_len(size)).expect("created");
+    fs::File::create(folder.path("saved/node-1.tar"))
+        .and_then(|file| file.set_len(size))
+        .expect("created");
 
     let output = folder.joinder("fork saved", 4);
-    assert!(output.stderr.contains("cannot reach the container engine"), "{output:?}");
+    assert!(
+        output.stderr.contains("cannot reach the container engine"),
+        "{output:?}"
+    );
 }

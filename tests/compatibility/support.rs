@@ -20,7 +20,10 @@ pub(crate) struct Release(&'static str);
 
 impl Release {
     pub(crate) fn path(self, name: &str) -> PathBuf {
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/released").join(self.0).join(name)
+        Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("tests/data/released")
+            .join(self.0)
+            .join(name)
     }
 
     pub(crate) fn read(self, name: &str) -> String {
@@ -31,7 +34,9 @@ impl Release {
     pub(crate) fn unpack(self) -> Folder {
         let folder = Folder::new();
         let archive = File::open(self.path("files.tar.gz")).expect("an archive");
-        tar::Archive::new(GzDecoder::new(archive)).unpack(folder.path("")).expect("unpacked");
+        tar::Archive::new(GzDecoder::new(archive))
+            .unpack(folder.path(""))
+            .expect("unpacked");
         folder
     }
 }
@@ -39,7 +44,13 @@ impl Release {
 /// The text of a file, unpacked if its name ends with `.gz`.
 pub(crate) fn read_text(path: &Path) -> String {
     let is_packed = path.extension().is_some_and(|extension| extension == "gz");
-    let text = File::open(path).and_then(|file| if is_packed { read_to_string(GzDecoder::new(file)) } else { read_to_string(file) });
+    let text = File::open(path).and_then(|file| {
+        if is_packed {
+            read_to_string(GzDecoder::new(file))
+        } else {
+            read_to_string(file)
+        }
+    });
     text.unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
@@ -120,15 +131,23 @@ impl Folder {
             .args(split_words(arguments))
             .current_dir(self.path(""))
             .env("HOME", self.path(""))
-            .env("DOCKER_HOST", format!("unix://{}", self.path(Self::SOCKET).display()))
+            .env(
+                "DOCKER_HOST",
+                format!("unix://{}", self.path(Self::SOCKET).display()),
+            )
             .env("JOINDER_RELEASES", self.path("releases"))
             .env_remove("ARTIFACTS")
             .env_remove("GITHUB_STEP_SUMMARY")
             .output()
             .expect("joinder starts");
 
-        let [stdout, stderr] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes).into_owned());
-        assert_eq!(output.status.code(), Some(exit_code), "joinder {arguments}\n{stdout}\n{stderr}");
+        let [stdout, stderr] = [&output.stdout, &output.stderr]
+            .map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        assert_eq!(
+            output.status.code(),
+            Some(exit_code),
+            "joinder {arguments}\n{stdout}\n{stderr}"
+        );
         Output { stdout, stderr }
     }
 }

@@ -10,13 +10,25 @@ use super::support::{Folder, RELEASES, SECOND, parse_json, read_text};
 #[test]
 fn every_released_workflow_has_the_same_cases_and_tasks() {
     for release in RELEASES {
-        let listed = parse_json(&release.unpack().joinder("run workflows --list -o json", 0).stdout);
+        let listed = parse_json(
+            &release
+                .unpack()
+                .joinder("run workflows --list -o json", 0)
+                .stdout,
+        );
         let cases = listed.as_array().expect("a list");
-        let released_cases: Vec<Value> = release.read("cases.jsonl.gz").lines().map(parse_json).collect();
+        let released_cases: Vec<Value> = release
+            .read("cases.jsonl.gz")
+            .lines()
+            .map(parse_json)
+            .collect();
 
         assert_eq!(cases.len(), released_cases.len(), "{release:?}");
         for (case, released) in cases.iter().zip(&released_cases) {
-            assert!(contains(case, released), "{release:?} has {released}\nand today {case}");
+            assert!(
+                contains(case, released),
+                "{release:?} has {released}\nand today {case}"
+            );
         }
     }
 }
@@ -24,8 +36,12 @@ fn every_released_workflow_has_the_same_cases_and_tasks() {
 /// Has `new` all values of `old`? Objects may have more keys.
 fn contains(new: &Value, old: &Value) -> bool {
     match (new, old) {
-        (Value::Object(new), Value::Object(old)) => old.iter().all(|(key, old)| new.get(key).is_some_and(|new| contains(new, old))),
-        (Value::Array(new), Value::Array(old)) => new.len() == old.len() && new.iter().zip(old).all(|(new, old)| contains(new, old)),
+        (Value::Object(new), Value::Object(old)) => old
+            .iter()
+            .all(|(key, old)| new.get(key).is_some_and(|new| contains(new, old))),
+        (Value::Array(new), Value::Array(old)) => {
+            new.len() == old.len() && new.iter().zip(old).all(|(new, old)| contains(new, old))
+        }
         _ => new == old,
     }
 }
@@ -38,7 +54,10 @@ fn workflows_in_the_style_of_kinders_ci_are_planned() {
         folder.write("releases/ci/latest-1.36.txt", "v1.36.9-rc.0+abc");
 
         for name in ["regular-1.36", "skew-1.36-on-latest"] {
-            folder.joinder(&format!("test workflow tests/data/kinder/workflows/{name}.yaml --dry-run"), 0);
+            folder.joinder(
+                &format!("test workflow tests/data/kinder/workflows/{name}.yaml --dry-run"),
+                0,
+            );
         }
     }
 }
@@ -69,7 +88,11 @@ fn every_released_key_and_word_of_a_workflow_is_in_the_schema() {
 /// All keys, as in `.tasks.join.order`, and their words, as in `.tasks.join.order="serial"`.
 fn schema_keys(schema: &str) -> BTreeSet<String> {
     let root = parse_json(schema);
-    let mut walker = SchemaWalker { root: &root, open_references: Vec::new(), keys: BTreeSet::new() };
+    let mut walker = SchemaWalker {
+        root: &root,
+        open_references: Vec::new(),
+        keys: BTreeSet::new(),
+    };
     walker.walk(&root, "");
     walker.keys
 }
@@ -83,14 +106,28 @@ struct SchemaWalker<'a> {
 
 impl<'a> SchemaWalker<'a> {
     fn walk(&mut self, schema: &'a Value, path: &str) {
-        if let Some(reference) = schema["$ref"].as_str().filter(|reference| !self.open_references.contains(reference)) {
+        if let Some(reference) = schema["$ref"]
+            .as_str()
+            .filter(|reference| !self.open_references.contains(reference))
+        {
             self.open_references.push(reference);
-            self.walk(self.root.pointer(reference.trim_start_matches('#')).expect("a definition"), path);
+            self.walk(
+                self.root
+                    .pointer(reference.trim_start_matches('#'))
+                    .expect("a definition"),
+                path,
+            );
             self.open_references.pop();
         }
 
-        let alternatives = ["anyOf", "oneOf", "allOf"].into_iter().filter_map(|key| schema[key].as_array()).flatten();
-        for inner in alternatives.chain(schema.get("items")).chain(schema.get("additionalProperties")) {
+        let alternatives = ["anyOf", "oneOf", "allOf"]
+            .into_iter()
+            .filter_map(|key| schema[key].as_array())
+            .flatten();
+        for inner in alternatives
+            .chain(schema.get("items"))
+            .chain(schema.get("additionalProperties"))
+        {
             self.walk(inner, path);
         }
 
@@ -100,7 +137,12 @@ impl<'a> SchemaWalker<'a> {
             self.keys.insert(path);
         }
 
-        for word in schema["enum"].as_array().into_iter().flatten().chain(schema.get("const")) {
+        for word in schema["enum"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .chain(schema.get("const"))
+        {
             self.keys.insert(format!("{path}={word}"));
         }
     }
@@ -108,13 +150,24 @@ impl<'a> SchemaWalker<'a> {
 
 #[test]
 fn the_action_keeps_its_inputs_and_requires_no_new_one() {
-    let inputs = |text: String| serde_saphyr::from_str::<Value>(&text).expect("YAML")["inputs"].as_object().cloned().expect("inputs");
+    let inputs = |text: String| {
+        serde_saphyr::from_str::<Value>(&text).expect("YAML")["inputs"]
+            .as_object()
+            .cloned()
+            .expect("inputs")
+    };
     let released = inputs(SECOND.unpack().read("action.yml"));
-    let today = inputs(read_text(&Path::new(env!("CARGO_MANIFEST_DIR")).join("action.yml")));
+    let today = inputs(read_text(
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("action.yml"),
+    ));
 
     assert_eq!(released.len(), 3);
     for (name, input) in &released {
-        assert_eq!(today.get(name).map(|input| &input["default"]), Some(&input["default"]), "{name}");
+        assert_eq!(
+            today.get(name).map(|input| &input["default"]),
+            Some(&input["default"]),
+            "{name}"
+        );
     }
     for (name, input) in &today {
         assert_ne!(input["required"], true, "{name}");

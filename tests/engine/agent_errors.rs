@@ -9,12 +9,22 @@ use crate::support::{Rig, plan};
 #[tokio::test(start_paused = true)]
 async fn the_reason_why_measuring_ended_is_recorded() {
     let rig = Rig::new();
-    rig.nodes.refuse_calls(|call| matches!(call, Call::Meter { .. }));
+    rig.nodes
+        .refuse_calls(|call| matches!(call, Call::Meter { .. }));
 
-    let ran = rig.run(&plan("{version: 2, tasks: [{name: init, init: {}}]}"), "r1", &Stop::new()).await;
+    let ran = rig
+        .run(
+            &plan("{version: 2, tasks: [{name: init, init: {}}]}"),
+            "r1",
+            &Stop::new(),
+        )
+        .await;
 
     let reason = ran.events.iter().find_map(|event| match event {
-        Event::NodeChanged { change: NodeChange::AgentLost { why }, .. } => Some(why.as_str()),
+        Event::NodeChanged {
+            change: NodeChange::AgentLost { why },
+            ..
+        } => Some(why.as_str()),
         _ => None,
     });
     assert_eq!(reason, Some("out of file descriptors"));
@@ -23,10 +33,17 @@ async fn the_reason_why_measuring_ended_is_recorded() {
 #[tokio::test(start_paused = true)]
 async fn a_client_that_cannot_run_is_reported_once() {
     let rig = Rig::new();
-    rig.nodes.refuse_calls(|call| matches!(call, Call::Load { .. }));
+    rig.nodes
+        .refuse_calls(|call| matches!(call, Call::Load { .. }));
     let text = "{version: 2, cluster: {workers: 1}, load: {rate: 1}, tasks: [{name: init, init: {}}, {name: join, join: {}}]}";
 
     let warnings = rig.run(&plan(text), "r1", &Stop::new()).await.told();
 
-    assert_eq!(warnings.matches("has failed and is started again: out of file descriptors").count(), 1, "{warnings}");
+    assert_eq!(
+        warnings
+            .matches("has failed and is started again: out of file descriptors")
+            .count(),
+        1,
+        "{warnings}"
+    );
 }

@@ -20,9 +20,17 @@ async fn a_run_is_aborted_without_a_verdict_and_leaves_nothing() {
         let ran = rig.run(&workflow("one", "serial"), "r1", &stop).await;
 
         let reason = stop.abort.reason().expect("it is aborted");
-        assert!(reason.starts_with("the container engine has another clock") && reason.contains("hint: "), "{reason}");
+        assert!(
+            reason.starts_with("the container engine has another clock")
+                && reason.contains("hint: "),
+            "{reason}"
+        );
         assert_eq!(ran.outcome("create"), Outcome::Stopped);
-        assert!(ran.result.stopped && ran.result.failed.is_none(), "{:?}", ran.result);
+        assert!(
+            ran.result.stopped && ran.result.failed.is_none(),
+            "{:?}",
+            ran.result
+        );
         assert_eq!(ran.left, [""; 0]);
     }
 }
@@ -30,15 +38,22 @@ async fn a_run_is_aborted_without_a_verdict_and_leaves_nothing() {
 #[tokio::test(start_paused = true)]
 async fn an_existing_cluster_is_neither_attached_nor_followed() {
     let rig = Rig::new();
-    rig.run_and(&workflow("one", "serial"), "r1", &Stop::new(), true).await;
+    rig.run_and(&workflow("one", "serial"), "r1", &Stop::new(), true)
+        .await;
     rig.nodes.shift_clock(3_600);
     let runtime: Arc<dyn Runtime> = Arc::new(rig.engine.clone());
 
     let attached = cluster::attach(&runtime, "one", Duration::from_mins(1)).await;
-    assert!(matches!(attached.err(), Some(InventoryError::Node(NodeError::Clock(_)))));
+    assert!(matches!(
+        attached.err(),
+        Some(InventoryError::Node(NodeError::Clock(_)))
+    ));
 
     let mut following = Following::new(runtime);
-    following.look(&cluster::find(&rig.engine, "one").await.expect("it exists"), |_| false);
+    following.look(
+        &cluster::find(&rig.engine, "one").await.expect("it exists"),
+        |_| false,
+    );
     assert!(following.reached().await.is_none());
     assert!(following.clock_mismatch().is_some());
 }

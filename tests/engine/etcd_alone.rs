@@ -40,12 +40,26 @@ async fn a_learner_is_added_started_and_promoted_and_all_goes_again() {
     let moments: Vec<Moment> = ran
         .events
         .iter()
-        .filter_map(|e| if let Event::Member { name, moment, .. } = e { (name == "one-etcd-2").then_some(*moment) } else { None })
+        .filter_map(|e| {
+            if let Event::Member { name, moment, .. } = e {
+                (name == "one-etcd-2").then_some(*moment)
+            } else {
+                None
+            }
+        })
         .collect();
-    assert!(moments.contains(&Moment::Started) && moments.contains(&Moment::Promoted), "{moments:?}");
+    assert!(
+        moments.contains(&Moment::Started) && moments.contains(&Moment::Promoted),
+        "{moments:?}"
+    );
     assert_eq!(ran.left, [""; 0]);
     assert_eq!(ran.kubeconfig, None);
-    assert!(ran.told().contains("added one-etcd-2 as a learner via one-etcd-1"), "{}", ran.told());
+    assert!(
+        ran.told()
+            .contains("added one-etcd-2 as a learner via one-etcd-1"),
+        "{}",
+        ran.told()
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -67,10 +81,16 @@ async fn a_refusal_is_what_was_wanted_or_fails_the_task() {
     for task in ["first", "second", "early"] {
         assert_eq!(ran.outcome(task), Outcome::Passed, "{task}");
     }
-    for (task, says) in
-        [("again", "add one-etcd-3 as a learner"), ("other", "too many learner"), ("well", "expected an error with \"member not found\"")]
-    {
-        assert!(matches!(ran.outcome(task), Outcome::Failed { reason } if reason.contains(says)), "{task}: {:?}", ran.outcome(task));
+    for (task, says) in [
+        ("again", "add one-etcd-3 as a learner"),
+        ("other", "too many learner"),
+        ("well", "expected an error with \"member not found\""),
+    ] {
+        assert!(
+            matches!(ran.outcome(task), Outcome::Failed { reason } if reason.contains(says)),
+            "{task}: {:?}",
+            ran.outcome(task)
+        );
     }
 }
 
@@ -82,7 +102,11 @@ async fn what_is_refused_for_now_is_tried_again_as_long_as_the_task_says() {
     let began = Instant::now();
     let ran = ran(&Rig::new(), &alone(1, 3, tasks)).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
-    assert!(began.elapsed() >= Duration::from_millis(6_900), "{:?}", began.elapsed());
+    assert!(
+        began.elapsed() >= Duration::from_millis(6_900),
+        "{:?}",
+        began.elapsed()
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -91,7 +115,11 @@ async fn etcd_that_ends_at_once_is_no_start() {
     rig.nodes.script("one-etcd-2", Script::Fails("bad flag"));
     let ran = ran(&rig, &alone(1, 2, ", {name: add, member: {add: {node: etcd2}}}, {name: start, member: {start: {node: etcd2}}}")).await;
     assert_eq!(ran.result.failed.as_deref(), Some("start"));
-    assert!(ran.reason().contains("etcd does not run"), "{}", ran.reason());
+    assert!(
+        ran.reason().contains("etcd does not run"),
+        "{}",
+        ran.reason()
+    );
     assert_eq!(ran.left, [""; 0]);
 }
 
@@ -110,25 +138,50 @@ async fn a_member_comes_back_after_a_stop_and_after_its_removal() {
     );
     let ran = ran(&Rig::new(), &alone(1, 2, tasks)).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
-    assert!(matches!(ran.outcome("unknown"), Outcome::Failed { reason } if reason.contains("it is already running")));
-    assert!(matches!(ran.outcome("gone"), Outcome::Failed { reason } if reason.contains("etcd does not run")));
+    assert!(
+        matches!(ran.outcome("unknown"), Outcome::Failed { reason } if reason.contains("it is already running"))
+    );
+    assert!(
+        matches!(ran.outcome("gone"), Outcome::Failed { reason } if reason.contains("etcd does not run"))
+    );
 }
 
 /// As `failures.rs` does with Kubernetes: whichever call fails, in whichever way, nothing is left, and what was not made is no pass.
 #[tokio::test(start_paused = true)]
 async fn every_call_fails_once_in_each_way() {
-    let plan = alone(2, 3, ", {name: put, member: {put: {entries: 10}}}, {name: delete, force: true, delete: {}}");
+    let plan = alone(
+        2,
+        3,
+        ", {name: put, member: {put: {entries: 10}}}, {name: delete, force: true, delete: {}}",
+    );
     let rig = Rig::new();
     assert_eq!(ran(&rig, &plan).await.result, CaseResult::default());
     let all = rig.engine.calls();
-    let ordinary = all.iter().rposition(|c| !c.op.starts_with("list") && !c.op.starts_with("remove")).map_or(0, |at| at + 1);
-    assert!(ordinary > 8 && ordinary < all.len(), "{ordinary} of {}", all.len());
+    let ordinary = all
+        .iter()
+        .rposition(|c| !c.op.starts_with("list") && !c.op.starts_with("remove"))
+        .map_or(0, |at| at + 1);
+    assert!(
+        ordinary > 8 && ordinary < all.len(),
+        "{ordinary} of {}",
+        all.len()
+    );
     for (at, call) in all.iter().enumerate() {
-        for way in [Way::Refuse(Fault::Other), Way::Hang, Way::Late(Duration::ZERO)] {
+        for way in [
+            Way::Refuse(Fault::Other),
+            Way::Hang,
+            Way::Late(Duration::ZERO),
+        ] {
             let rig = Rig::new();
             rig.engine.disturb(When::Nth(at + 1), way);
             let ran = ran(&rig, &plan).await;
-            let what = format!("call {} ({} {}), {way:?}: {:?}", at + 1, call.op, call.target, ran.outcomes());
+            let what = format!(
+                "call {} ({} {}), {way:?}: {:?}",
+                at + 1,
+                call.op,
+                call.target,
+                ran.outcomes()
+            );
             assert_eq!(ran.left, [""; 0], "{what}");
             assert!(!ran.result.left && ran.told_left().is_empty(), "{what}");
             assert_eq!(ran.result.failed.is_some(), at < ordinary, "{what}");

@@ -20,20 +20,36 @@ enum Row {
 
 async fn exit(row: Row) -> u8 {
     let rig = Rig::new();
-    let tasks = |tasks: &str| plan(&format!("{{version: 2, cluster: {{name: one, workers: 1}}, tasks: [{tasks}]}}"));
+    let tasks = |tasks: &str| {
+        plan(&format!(
+            "{{version: 2, cluster: {{name: one, workers: 1}}, tasks: [{tasks}]}}"
+        ))
+    };
     let refuse = || {
         let target = "one-control-plane-1".to_owned();
-        rig.engine.disturb(When::Next { op: "remove container", target, times: usize::MAX }, Way::Refuse(Fault::Other));
+        rig.engine.disturb(
+            When::Next {
+                op: "remove container",
+                target,
+                times: usize::MAX,
+            },
+            Way::Refuse(Fault::Other),
+        );
     };
     // a worker is no learner, so nothing of a promotion can be seen
     let not_seen = "{name: init, init: {}}, {name: join, join: {nodes: workers}, expect: {promotion: {max: 30s}}}";
     let plan = match row {
         Row::Well => workflow("one", "parallel"),
         Row::KubeadmFails => {
-            rig.nodes.script("one-control-plane-1", Script::Fails("error execution phase etcd: no"));
+            rig.nodes.script(
+                "one-control-plane-1",
+                Script::Fails("error execution phase etcd: no"),
+            );
             workflow("one", "serial")
         }
-        Row::ExpectationFails => tasks("{name: init, init: {}, expect: {members: {voters: 9, within: 1s}}}"),
+        Row::ExpectationFails => {
+            tasks("{name: init, init: {}, expect: {members: {voters: 9, within: 1s}}}")
+        }
         Row::NotSeen => tasks(not_seen),
         Row::NotSeenAndLeft => {
             refuse();

@@ -19,26 +19,54 @@ fn picks(word: &str) -> Selector {
 }
 
 fn reset(nodes: &str) -> Step {
-    Step::Reset(Reset { nodes: picks(nodes), allow_empty: false })
+    Step::Reset(Reset {
+        nodes: picks(nodes),
+        allow_empty: false,
+    })
 }
 
 fn scale(control_planes: u8, order: Order) -> Step {
-    Step::Scale(Scale { control_planes: Some(control_planes), workers: None, order })
+    Step::Scale(Scale {
+        control_planes: Some(control_planes),
+        workers: None,
+        order,
+    })
 }
 
 /// With so many voters, no learner, and so many nodes.
 fn expecting(name: &str, step: Step, voters: usize, ready: usize) -> Task {
     let just = |count| Some(Compare::just(count));
-    let members = Some(Members { voters: just(voters), learners: just(0), ..Members::default() });
-    let nodes = Some(NodesReady { ready: Compare::just(ready), within: None, when: None });
-    Task { expect: Expectations { members, nodes, ..Expectations::default() }, ..task(name, step) }
+    let members = Some(Members {
+        voters: just(voters),
+        learners: just(0),
+        ..Members::default()
+    });
+    let nodes = Some(NodesReady {
+        ready: Compare::just(ready),
+        within: None,
+        when: None,
+    });
+    Task {
+        expect: Expectations {
+            members,
+            nodes,
+            ..Expectations::default()
+        },
+        ..task(name, step)
+    }
 }
 
 /// The numbers of the control planes that the load balancer sends connections to.
 fn backends(rig: &Rig) -> Vec<String> {
-    let list = rig.engine.file("one-lb", "/kind/backends").expect("it is there");
+    let list = rig
+        .engine
+        .file("one-lb", "/kind/backends")
+        .expect("it is there");
     let lines = String::from_utf8(list).expect("text");
-    lines.lines().filter_map(|line| Some(line.split_once(" one-control-plane-")?.1.to_owned())).collect()
+    lines
+        .lines()
+        .filter_map(|line| Some(line.split_once(" one-control-plane-")?.1.to_owned()))
+        .collect()
 }
 
 async fn kept(rig: &Rig, plan: &Plan) -> Ran {
@@ -50,38 +78,76 @@ async fn kept(rig: &Rig, plan: &Plan) -> Ran {
 #[tokio::test(start_paused = true)]
 async fn a_node_that_was_reset_is_gone_and_can_join_again() {
     let rig = Rig::new();
-    let join = Step::Join(Join { nodes: Some(picks("cp3")), ..Join::default() });
-    let plan = with(vec![expecting("reset", reset("cp3"), 2, 3), expecting("again", join, 3, 4)]);
+    let join = Step::Join(Join {
+        nodes: Some(picks("cp3")),
+        ..Join::default()
+    });
+    let plan = with(vec![
+        expecting("reset", reset("cp3"), 2, 3),
+        expecting("again", join, 3, 4),
+    ]);
     let ran = kept(&rig, &plan).await;
     let removed = |e: &Event| matches!(e, Event::Member { name, moment: Moment::Removed, .. } if name == "one-control-plane-3");
     assert_eq!(ran.events.iter().filter(|e| removed(e)).count(), 1);
     assert_eq!(backends(&rig), ["1", "2", "3"]);
-    assert!(ran.told().contains("CNI configuration and network rules are still on one-control-plane-3"), "{}", ran.told());
+    assert!(
+        ran.told()
+            .contains("CNI configuration and network rules are still on one-control-plane-3"),
+        "{}",
+        ran.told()
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn the_load_balancer_is_told_before_the_node_goes() {
     let rig = Rig::new();
-    rig.nodes.script("one-control-plane-2", Script::LeavesMember);
-    let ran = rig.run_and(&with(vec![task("it", reset("cp2"))]), "r1", &Stop::new(), true).await;
+    rig.nodes
+        .script("one-control-plane-2", Script::LeavesMember);
+    let ran = rig
+        .run_and(
+            &with(vec![task("it", reset("cp2"))]),
+            "r1",
+            &Stop::new(),
+            true,
+        )
+        .await;
     assert_eq!(backends(&rig), ["1", "3"]);
     assert_eq!(
         ran.reason(),
         "kubeadm reset on one-control-plane-2 has left its etcd member, according to one-control-plane-1; remove it with `etcdctl member remove` on one-control-plane-1"
     );
     let rig = Rig::new();
-    let refuse = When::Next { op: "write files", target: "one-lb".into(), times: usize::MAX };
-    let pause = Wait { what: WaitFor::Time(Span(Duration::from_mins(2))), nodes: None, within: None, allow_empty: false };
-    let plan = with(vec![task("pause", Step::Wait(pause)), task("it", reset("cp2"))]);
+    let refuse = When::Next {
+        op: "write files",
+        target: "one-lb".into(),
+        times: usize::MAX,
+    };
+    let pause = Wait {
+        what: WaitFor::Time(Span(Duration::from_mins(2))),
+        nodes: None,
+        within: None,
+        allow_empty: false,
+    };
+    let plan = with(vec![
+        task("pause", Step::Wait(pause)),
+        task("it", reset("cp2")),
+    ]);
     let stop = Stop::new();
     let late = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
         rig.engine.disturb(refuse, Way::Refuse(Fault::Other));
     };
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), late);
-    assert!(ran.reason().starts_with("cannot write files one-lb"), "{}", ran.reason());
+    assert!(
+        ran.reason().starts_with("cannot write files one-lb"),
+        "{}",
+        ran.reason()
+    );
     let kubeadm = |e: &Event| matches!(e, Event::KubeadmStarted { argv, .. } if argv[1] == "reset");
-    assert!(!ran.events.iter().any(kubeadm), "nothing is reset that still gets connections");
+    assert!(
+        !ran.events.iter().any(kubeadm),
+        "nothing is reset that still gets connections"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -91,24 +157,58 @@ async fn a_reset_of_all_leaves_the_first_control_plane_to_the_end() {
     let order: Vec<String> = ran
         .events
         .iter()
-        .filter_map(|e| if let Event::KubeadmStarted { node, argv } = e { (argv[1] == "reset").then(|| node.clone()) } else { None })
+        .filter_map(|e| {
+            if let Event::KubeadmStarted { node, argv } = e {
+                (argv[1] == "reset").then(|| node.clone())
+            } else {
+                None
+            }
+        })
         .collect();
-    assert_eq!(order, ["one-worker-1", "one-control-plane-3", "one-control-plane-2", "one-control-plane-1"]);
-    assert!(ran.told().contains("no node is left that could have the Node object of one-control-plane-1"), "{}", ran.told());
-    assert!(!ran.told().contains("Node object of one-control-plane-2"), "{}", ran.told());
+    assert_eq!(
+        order,
+        [
+            "one-worker-1",
+            "one-control-plane-3",
+            "one-control-plane-2",
+            "one-control-plane-1"
+        ]
+    );
+    assert!(
+        ran.told()
+            .contains("no node is left that could have the Node object of one-control-plane-1"),
+        "{}",
+        ran.told()
+    );
+    assert!(
+        !ran.told().contains("Node object of one-control-plane-2"),
+        "{}",
+        ran.told()
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_grows_and_shrinks() {
     for order in [Order::Serial, Order::Parallel, Order::Staged] {
         let rig = Rig::new();
-        let sizes = [3, 5, 3, 1, 2].map(|n| expecting(&format!("to {n}"), scale(n, order), usize::from(n), usize::from(n) + 1));
+        let sizes = [3, 5, 3, 1, 2].map(|n| {
+            expecting(
+                &format!("to {n}"),
+                scale(n, order),
+                usize::from(n),
+                usize::from(n) + 1,
+            )
+        });
         let ran = kept(&rig, &with_size(1, 1, sizes.into())).await;
         let up: Vec<String> = ran
             .events
             .iter()
             .filter_map(|e| {
-                if let Event::NodeUp { node, address, .. } = e { Some(format!("{} {}", &node[4..], address.octets()[3])) } else { None }
+                if let Event::NodeUp { node, address, .. } = e {
+                    Some(format!("{} {}", &node[4..], address.octets()[3]))
+                } else {
+                    None
+                }
             })
             .collect();
         let sorted = |at: std::ops::Range<usize>| {
@@ -116,14 +216,50 @@ async fn a_cluster_grows_and_shrinks() {
             part.sort();
             part
         };
-        assert_eq!(sorted(0..4), ["control-plane-1 11", "control-plane-2 13", "control-plane-3 14", "worker-1 12"]);
-        assert_eq!(sorted(4..7), ["control-plane-2 13", "control-plane-4 15", "control-plane-5 16"]);
+        assert_eq!(
+            sorted(0..4),
+            [
+                "control-plane-1 11",
+                "control-plane-2 13",
+                "control-plane-3 14",
+                "worker-1 12"
+            ]
+        );
+        assert_eq!(
+            sorted(4..7),
+            [
+                "control-plane-2 13",
+                "control-plane-4 15",
+                "control-plane-5 16"
+            ]
+        );
         assert_eq!(backends(&rig), ["1", "2"]);
-        let left = ["container one-control-plane-1", "container one-control-plane-2", "container one-lb", "container one-worker-1"];
+        let left = [
+            "container one-control-plane-1",
+            "container one-control-plane-2",
+            "container one-lb",
+            "container one-worker-1",
+        ];
         assert_eq!(ran.left[..4], left, "containers that left are removed");
-        assert_eq!(ran.left.iter().filter(|what| what.starts_with("volume")).count(), 3, "with their volumes: {:?}", ran.left);
-        let script = String::from_utf8(rig.engine.file("one-worker-1", "/kind/network.sh").expect("there")).expect("text");
-        assert!(script.contains("10.244.3.0/24 via 10.213.0.13") && !script.contains("10.244.4.0"), "{script}");
+        assert_eq!(
+            ran.left
+                .iter()
+                .filter(|what| what.starts_with("volume"))
+                .count(),
+            3,
+            "with their volumes: {:?}",
+            ran.left
+        );
+        let script = String::from_utf8(
+            rig.engine
+                .file("one-worker-1", "/kind/network.sh")
+                .expect("there"),
+        )
+        .expect("text");
+        assert!(
+            script.contains("10.244.3.0/24 via 10.213.0.13") && !script.contains("10.244.4.0"),
+            "{script}"
+        );
         assert!(!ran.told().contains("not watched"), "{}", ran.told());
     }
 }
@@ -131,46 +267,92 @@ async fn a_cluster_grows_and_shrinks() {
 #[tokio::test(start_paused = true)]
 async fn a_size_that_cannot_be_is_refused_before_anything_is_done() {
     let rig = Rig::new();
-    let ran = rig.run(&with(vec![task("it", scale(0, Order::Serial))]), "r1", &Stop::new()).await;
-    assert_eq!(ran.reason(), "cannot scale: controlPlanes: 0 control planes make no cluster: ask for at least 1");
-    assert!(!ran.events.iter().any(|e| matches!(e, Event::KubeadmStarted { argv, .. } if argv[1] == "reset")));
+    let ran = rig
+        .run(
+            &with(vec![task("it", scale(0, Order::Serial))]),
+            "r1",
+            &Stop::new(),
+        )
+        .await;
+    assert_eq!(
+        ran.reason(),
+        "cannot scale: controlPlanes: 0 control planes make no cluster: ask for at least 1"
+    );
+    assert!(
+        !ran.events
+            .iter()
+            .any(|e| matches!(e, Event::KubeadmStarted { argv, .. } if argv[1] == "reset"))
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn every_call_of_a_scale_fails_once_and_leaves_nothing() {
-    let plan = with_size(1, 0, vec![task("up", scale(2, Order::Parallel)), task("down", scale(1, Order::Parallel))]);
+    let plan = with_size(
+        1,
+        0,
+        vec![
+            task("up", scale(2, Order::Parallel)),
+            task("down", scale(1, Order::Parallel)),
+        ],
+    );
     let rig = Rig::new();
     rig.run(&plan, "r1", &Stop::new()).await;
     let calls = rig.engine.calls();
     let second = |call: &crate::support::engine::Call| call.target == "one-control-plane-2";
     let begin = calls.iter().position(second).expect("it is made");
     let end = calls.iter().rposition(second).expect("it is removed");
-    assert!(calls[begin].op == "create container" && calls[end].op == "remove container" && end - begin > 10);
+    assert!(
+        calls[begin].op == "create container"
+            && calls[end].op == "remove container"
+            && end - begin > 10
+    );
     // the removal of a container is tried again
-    let removal = calls.iter().rposition(|call| second(call) && call.op == "inspect container").expect("it is inspected");
+    let removal = calls
+        .iter()
+        .rposition(|call| second(call) && call.op == "inspect container")
+        .expect("it is inspected");
     for (nth, call) in calls.iter().enumerate().take(end + 1).skip(begin) {
-        for way in [Way::Refuse(Fault::Other), Way::Hang, Way::Late(Duration::ZERO)] {
+        for way in [
+            Way::Refuse(Fault::Other),
+            Way::Hang,
+            Way::Late(Duration::ZERO),
+        ] {
             let rig = Rig::new();
             rig.engine.disturb(When::Nth(nth + 1), way);
             let ran = rig.run(&plan, "r1", &Stop::new()).await;
             let what = format!("{call:?} {way:?}: {:?}", ran.outcomes());
             assert_eq!((ran.left.len(), ran.result.left), (0, false), "{what}");
             assert!(ran.result.failed.is_some() || nth >= removal, "{what}");
-            assert!(ran.result.failed.is_none() || nth < removal || way != Way::Refuse(Fault::Other), "{what}");
+            assert!(
+                ran.result.failed.is_none() || nth < removal || way != Way::Refuse(Fault::Other),
+                "{what}"
+            );
         }
         let (rig, stop) = (Rig::new(), Stop::new());
         rig.engine.ring(nth + 1, stop.soft.clone());
         let ran = rig.run(&plan, "r1", &stop).await;
-        assert_eq!((ran.left.len(), &ran.result.failed), (0, &None), "stop at {call:?}: {:?}", ran.result.left);
-        assert!(ran.outcomes().contains(&Outcome::Stopped) || nth >= removal, "stop at {call:?}");
+        assert_eq!(
+            (ran.left.len(), &ran.result.failed),
+            (0, &None),
+            "stop at {call:?}: {:?}",
+            ran.result.left
+        );
+        assert!(
+            ran.outcomes().contains(&Outcome::Stopped) || nth >= removal,
+            "stop at {call:?}"
+        );
     }
 }
 
 /// What kubeadm was told in each of a node's runs.
 fn runs(ran: &Ran, node: &str) -> Vec<String> {
     let run = |e: &Event| {
-        let Event::KubeadmStarted { node: of, argv } = e else { return None };
-        let words = argv[1..].iter().filter(|arg| !arg.starts_with("--") && !arg.starts_with('/'));
+        let Event::KubeadmStarted { node: of, argv } = e else {
+            return None;
+        };
+        let words = argv[1..]
+            .iter()
+            .filter(|arg| !arg.starts_with("--") && !arg.starts_with('/'));
         (of == node).then(|| words.cloned().collect::<Vec<_>>().join(" "))
     };
     ran.events.iter().filter_map(run).collect()
@@ -180,7 +362,18 @@ fn runs(ran: &Ran, node: &str) -> Vec<String> {
 async fn a_staged_join_holds_one_ticket_for_etcd() {
     let rig = Rig::new();
     let mut plan = with_size(4, 1, Vec::new());
-    plan.tasks[1] = Task { index: 2, ..expecting("join", Step::Join(Join { order: Order::Staged, ..Join::default() }), 4, 5) };
+    plan.tasks[1] = Task {
+        index: 2,
+        ..expecting(
+            "join",
+            Step::Join(Join {
+                order: Order::Staged,
+                ..Join::default()
+            }),
+            4,
+            5,
+        )
+    };
     let ran = kept(&rig, &plan).await;
     assert_eq!(
         runs(&ran, "one-control-plane-3"),
@@ -206,10 +399,18 @@ async fn a_staged_join_holds_one_ticket_for_etcd() {
         if let Event::KubeadmFinished { node, .. } = event {
             in_etcd.retain(|n| n != node);
         }
-        promoted += usize::from(matches!(event, Event::Member { moment: Moment::Promoted, .. }));
+        promoted += usize::from(matches!(
+            event,
+            Event::Member {
+                moment: Moment::Promoted,
+                ..
+            }
+        ));
     }
     assert_eq!((began, promoted, overlaps), (3, 3, 2));
-    let lines = ran.events.iter().filter(|e| matches!(e, Event::KubeadmLine { line, .. } if line.contains("too many learner")));
+    let lines = ran.events.iter().filter(
+        |e| matches!(e, Event::KubeadmLine { line, .. } if line.contains("too many learner")),
+    );
     assert_eq!(lines.count(), 0, "nobody has to wait for the slot");
 }
 
@@ -217,18 +418,38 @@ async fn a_staged_join_holds_one_ticket_for_etcd() {
 async fn a_kubeadm_without_the_phase_says_so_before_it_begins() {
     let rig = Rig::with_kubernetes("v1.32.4");
     let mut plan = with(Vec::new());
-    plan.tasks[1].step = Step::Join(Join { order: Order::Staged, ..Join::default() });
+    plan.tasks[1].step = Step::Join(Join {
+        order: Order::Staged,
+        ..Join::default()
+    });
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
-    assert!(ran.reason().starts_with("order staged: kubeadm 1.32.4 has no phase etcd-join, which"), "{}", ran.reason());
+    assert!(
+        ran.reason()
+            .starts_with("order staged: kubeadm 1.32.4 has no phase etcd-join, which"),
+        "{}",
+        ran.reason()
+    );
     assert_eq!(runs(&ran, "one-control-plane-2"), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_join_of_nobody_does_not_pass_for_one() {
     let rig = Rig::new();
-    let join = Step::Join(Join { nodes: Some(picks("cp1")), ..Join::default() });
-    let ran = rig.run(&with(vec![task("reset", reset("cp1")), task("it", join)]), "r1", &Stop::new()).await;
-    assert_eq!(ran.reason(), "order parallel: one-control-plane-1 is created by `init`, and there is no other node to join");
+    let join = Step::Join(Join {
+        nodes: Some(picks("cp1")),
+        ..Join::default()
+    });
+    let ran = rig
+        .run(
+            &with(vec![task("reset", reset("cp1")), task("it", join)]),
+            "r1",
+            &Stop::new(),
+        )
+        .await;
+    assert_eq!(
+        ran.reason(),
+        "order parallel: one-control-plane-1 is created by `init`, and there is no other node to join"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -236,7 +457,10 @@ async fn a_stop_while_others_hold_the_ticket_ends_the_join() {
     let rig = Rig::new();
     rig.nodes.script("one-control-plane-2", Script::Hangs);
     let mut plan = with(Vec::new());
-    plan.tasks[1].step = Step::Join(Join { order: Order::Staged, ..Join::default() });
+    plan.tasks[1].step = Step::Join(Join {
+        order: Order::Staged,
+        ..Join::default()
+    });
     let stop = Stop::new();
     let signal = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
@@ -259,8 +483,14 @@ async fn late_machines_are_waited_for_once_or_at_each_turn() {
     ] {
         let join = format!("{{order: {order}, provision: {{delay: 1m, upFront: {up_front}}}}}");
         let tasks = format!("[{{name: init, init: {{}}}}, {{name: join, join: {join}}}]");
-        let plan = plan(&format!("{{version: 2, cluster: {{name: one, controlPlanes: 4}}, load: {{off: true}}, tasks: {tasks}}}"));
+        let plan = plan(&format!(
+            "{{version: 2, cluster: {{name: one, controlPlanes: 4}}, load: {{off: true}}, tasks: {tasks}}}"
+        ));
         let ran = Rig::new().run(&plan, "r1", &Stop::new()).await;
-        assert_eq!((ran.outcome("join"), ran.took.as_secs() / 60), (Outcome::Passed, waits), "{join}");
+        assert_eq!(
+            (ran.outcome("join"), ran.took.as_secs() / 60),
+            (Outcome::Passed, waits),
+            "{join}"
+        );
     }
 }

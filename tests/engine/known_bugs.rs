@@ -24,39 +24,87 @@ fn assert_result(ran: &Ran, verdict: Verdict, text: &str) {
         _ => None,
     });
     let judgement = on_the_bug.expect("a verdict on the known bug");
-    assert!(judgement.verdict == verdict && judgement.saw.contains(text), "{judgement:?}");
-    assert_eq!(ran.result, CaseResult { failed: (verdict == Verdict::Fail).then(|| "check".to_owned()), ..CaseResult::default() });
+    assert!(
+        judgement.verdict == verdict && judgement.saw.contains(text),
+        "{judgement:?}"
+    );
+    assert_eq!(
+        ran.result,
+        CaseResult {
+            failed: (verdict == Verdict::Fail).then(|| "check".to_owned()),
+            ..CaseResult::default()
+        }
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn one_expectation_does_not_excuse_another() {
     let task = "expect: {members: {voters: 5, within: 1s}, nodes: {ready: 5, within: 1s}}";
-    assert_result(&run(&Rig::new(), "error: voters", task).await, Verdict::Fail, "something else has failed too: nodes");
-    assert_result(&run(&Rig::new(), "error: voters, also: [nodes]", task).await, Verdict::Known, "has the bug");
+    assert_result(
+        &run(&Rig::new(), "error: voters", task).await,
+        Verdict::Fail,
+        "something else has failed too: nodes",
+    );
+    assert_result(
+        &run(&Rig::new(), "error: voters, also: [nodes]", task).await,
+        Verdict::Known,
+        "has the bug",
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn one_failed_join_does_not_excuse_another() {
-    for (second_error, verdict) in [(FULL, Verdict::Known), ("error execution phase etcd-join: permission denied", Verdict::Fail)] {
+    for (second_error, verdict) in [
+        (FULL, Verdict::Known),
+        (
+            "error execution phase etcd-join: permission denied",
+            Verdict::Fail,
+        ),
+    ] {
         let rig = Rig::new();
         rig.nodes.script("one-control-plane-2", Script::Fails(FULL));
-        rig.nodes.script("one-control-plane-3", Script::Fails(second_error));
-        assert_result(&run(&rig, "error: too many learner", "join: {}").await, verdict, "has the bug");
+        rig.nodes
+            .script("one-control-plane-3", Script::Fails(second_error));
+        assert_result(
+            &run(&rig, "error: too many learner", "join: {}").await,
+            verdict,
+            "has the bug",
+        );
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn one_text_in_a_log_does_not_excuse_another() {
     let task = "join: {}, expect: {logs: {kubeadm: {none: [Announced, Marking]}}}";
-    assert_result(&run(&Rig::new(), "error: Announced", task).await, Verdict::Fail, "failed too: logs kubeadm: \"Marking\"");
+    assert_result(
+        &run(&Rig::new(), "error: Announced", task).await,
+        Verdict::Fail,
+        "failed too: logs kubeadm: \"Marking\"",
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_own_image_has_the_bug_or_does_not_have_it() {
-    let unfixed = Rig { has_own_image: true, ..Rig::new() };
-    unfixed.nodes.script("one-control-plane-2", Script::Fails(FULL));
-    assert_result(&run(&unfixed, "error: too many learner", "join: {}").await, Verdict::Fail, "this build has the bug");
+    let unfixed = Rig {
+        has_own_image: true,
+        ..Rig::new()
+    };
+    unfixed
+        .nodes
+        .script("one-control-plane-2", Script::Fails(FULL));
+    assert_result(
+        &run(&unfixed, "error: too many learner", "join: {}").await,
+        Verdict::Fail,
+        "this build has the bug",
+    );
 
-    let fixed = Rig { has_own_image: true, ..Rig::new() };
-    assert_result(&run(&fixed, "error: too many learner", "join: {}").await, Verdict::Pass, "this build does not have it");
+    let fixed = Rig {
+        has_own_image: true,
+        ..Rig::new()
+    };
+    assert_result(
+        &run(&fixed, "error: too many learner", "join: {}").await,
+        Verdict::Pass,
+        "this build does not have it",
+    );
 }

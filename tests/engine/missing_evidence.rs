@@ -7,7 +7,9 @@ use flate2::read::GzDecoder;
 use joinder::agent::Call;
 use joinder::engine::Fault;
 use joinder::event::{Entry, Event, Evidence, Judgement, NotCollected, Notice, State, Verdict};
-use joinder::expect::{CaseSetup, Expectations, Invariance, Invariant, InvariantVerdict, Invariants, Seen, Window};
+use joinder::expect::{
+    CaseSetup, Expectations, Invariance, Invariant, InvariantVerdict, Invariants, Seen, Window,
+};
 use joinder::runner::{CaseResult, Workflow};
 use joinder::sys::stop::Stop;
 use serde_json::{Value, json};
@@ -19,13 +21,27 @@ use crate::support::{Blindness, Rig, plan, workflow};
 fn examples(table: &str) -> Vec<(String, Vec<Value>)> {
     let schema = schemars::schema_for!(Workflow).to_value();
     let definitions = &schema["$defs"];
-    let maps = definitions[table]["oneOf"].as_array().cloned().unwrap_or_else(|| vec![definitions[table].clone()]);
+    let maps = definitions[table]["oneOf"]
+        .as_array()
+        .cloned()
+        .unwrap_or_else(|| vec![definitions[table].clone()]);
 
     let mut examples = Vec::new();
-    for (key, entry) in maps.iter().flat_map(|map| map["properties"].as_object().expect("keys")) {
-        let reference = entry["$ref"].as_str().or(entry["anyOf"][0]["$ref"].as_str()).expect("a type");
-        let description = definitions[reference.trim_start_matches("#/$defs/")]["description"].as_str().expect("documentation");
-        let example = description.split("```yaml\n").nth(1).and_then(|rest| rest.split("```").next());
+    for (key, entry) in maps
+        .iter()
+        .flat_map(|map| map["properties"].as_object().expect("keys"))
+    {
+        let reference = entry["$ref"]
+            .as_str()
+            .or(entry["anyOf"][0]["$ref"].as_str())
+            .expect("a type");
+        let description = definitions[reference.trim_start_matches("#/$defs/")]["description"]
+            .as_str()
+            .expect("documentation");
+        let example = description
+            .split("```yaml\n")
+            .nth(1)
+            .and_then(|rest| rest.split("```").next());
         let example = example.unwrap_or_else(|| panic!("{key} has no example"));
         examples.push((key.clone(), serde_saphyr::from_str(example).expect("tasks")));
     }
@@ -39,14 +55,22 @@ impl Recording {
     fn read(name: &str) -> Self {
         let mut text = String::new();
         let file = std::fs::File::open(format!("tests/data/runs/{name}.jsonl.gz")).expect("opened");
-        GzDecoder::new(file).read_to_string(&mut text).expect("read");
-        Self(text.lines().map(|line| serde_json::from_str(line).expect("an event")).collect())
+        GzDecoder::new(file)
+            .read_to_string(&mut text)
+            .expect("read");
+        Self(
+            text.lines()
+                .map(|line| serde_json::from_str(line).expect("an event"))
+                .collect(),
+        )
     }
 
     /// The same with each event changed, or left out if `change` returns false.
     fn changed(&self, change: impl Fn(&mut Event) -> bool) -> Self {
         let mut entries = self.0.clone();
-        entries.retain_mut(|entry| matches!(entry.event, Event::Evidence { .. }) || change(&mut entry.event));
+        entries.retain_mut(|entry| {
+            matches!(entry.event, Event::Evidence { .. }) || change(&mut entry.event)
+        });
         Self(entries)
     }
 
@@ -66,9 +90,21 @@ impl Recording {
         for entry in &self.0 {
             state.apply(entry);
             match &entry.event {
-                Event::Evidence { evidence: Evidence::Step { began, ended, .. }, .. } => step = Some((*began, *ended)),
-                Event::Evidence { evidence: Evidence::Members { members: Ok(members) }, .. } if members.len() > 2 => end = Some(entry.at),
-                Event::Evidence { evidence: Evidence::Window { only: None, .. }, .. } if end.is_some() => {
+                Event::Evidence {
+                    evidence: Evidence::Step { began, ended, .. },
+                    ..
+                } => step = Some((*began, *ended)),
+                Event::Evidence {
+                    evidence:
+                        Evidence::Members {
+                            members: Ok(members),
+                        },
+                    ..
+                } if members.len() > 2 => end = Some(entry.at),
+                Event::Evidence {
+                    evidence: Evidence::Window { only: None, .. },
+                    ..
+                } if end.is_some() => {
                     end = Some(entry.at);
                     break;
                 }
@@ -77,10 +113,22 @@ impl Recording {
         }
 
         let (from, ended) = step.expect("a step");
-        let window = Window { from, to: end.expect("a task that ends with three members") };
+        let window = Window {
+            from,
+            to: end.expect("a task that ends with three members"),
+        };
         let tasks = json!([{"name": "init", "init": {}}, {"name": "join", "join": {"watchCalls": true}, "expect": expect}]);
-        let plan = plan(&json!({"version": 2, "cluster": {"controlPlanes": 3}, "tasks": tasks}).to_string());
-        let seen = Seen { state: &state.cluster, topology: &plan.topology, versions: (None, None), window, ended, evidence };
+        let plan = plan(
+            &json!({"version": 2, "cluster": {"controlPlanes": 3}, "tasks": tasks}).to_string(),
+        );
+        let seen = Seen {
+            state: &state.cluster,
+            topology: &plan.topology,
+            versions: (None, None),
+            window,
+            ended,
+            evidence,
+        };
         plan.tasks[1].expect.assess(&seen).judgements
     }
 
@@ -99,7 +147,10 @@ impl Recording {
     #[track_caller]
     fn assert_verdict(&self, expect: &Value, verdict: Verdict, text: &str) {
         let judgement = self.judge(expect, &[]).remove(0);
-        assert!(judgement.verdict == verdict && judgement.saw.contains(text), "{expect}: {judgement:?}");
+        assert!(
+            judgement.verdict == verdict && judgement.saw.contains(text),
+            "{expect}: {judgement:?}"
+        );
     }
 }
 
@@ -107,9 +158,17 @@ impl Recording {
 fn failed_evidence() -> Vec<Evidence> {
     let why = || "no answer".to_owned();
     vec![
-        Evidence::Prediction { nodes: Vec::new(), before: Err(why()) },
-        Evidence::Members { members: Err(why()) },
-        Evidence::Nodes { nodes: Err(why()), after: std::time::Duration::ZERO },
+        Evidence::Prediction {
+            nodes: Vec::new(),
+            before: Err(why()),
+        },
+        Evidence::Members {
+            members: Err(why()),
+        },
+        Evidence::Nodes {
+            nodes: Err(why()),
+            after: std::time::Duration::ZERO,
+        },
         Evidence::Kept { kept: Err(why()) },
     ]
 }
@@ -118,21 +177,35 @@ fn failed_evidence() -> Vec<Evidence> {
 fn no_expectation_passes_or_fails_without_evidence() {
     let run = Recording::read("join-parallel");
     let nothing = run.changed(|_| false);
-    let only_commands = run.changed(|event| matches!(event, Event::NodeUp { .. } | Event::KubeadmStarted { .. }));
+    let only_commands =
+        run.changed(|event| matches!(event, Event::NodeUp { .. } | Event::KubeadmStarted { .. }));
     let examples = examples("Expectations");
     assert_eq!(examples.len(), Expectations::KEYS.len());
 
     for (key, tasks) in examples {
-        let wanted: Vec<&Value> = tasks.iter().filter_map(|task| task["expect"].get(&key)).collect();
+        let wanted: Vec<&Value> = tasks
+            .iter()
+            .filter_map(|task| task["expect"].get(&key))
+            .collect();
         assert_ne!(wanted.len(), 0, "the example of {key} does not use it");
 
         for expect in wanted.into_iter().map(|wanted| json!({&key: wanted})) {
-            let judgements = [nothing.judge(&expect, &[]), only_commands.judge(&expect, &failed_evidence())].concat();
+            let judgements = [
+                nothing.judge(&expect, &[]),
+                only_commands.judge(&expect, &failed_evidence()),
+            ]
+            .concat();
             assert_ne!(judgements.len(), 0, "{key} has no verdict");
 
             // joinder's own clock times the step
-            for judgement in judgements.iter().filter(|judgement| judgement.name != "time step") {
-                assert!(judgement.verdict == Verdict::Inconclusive && !judgement.saw.is_empty(), "{judgement:?}");
+            for judgement in judgements
+                .iter()
+                .filter(|judgement| judgement.name != "time step")
+            {
+                assert!(
+                    judgement.verdict == Verdict::Inconclusive && !judgement.saw.is_empty(),
+                    "{judgement:?}"
+                );
             }
         }
     }
@@ -143,7 +216,10 @@ fn fail_to_collect(event: &mut Event) -> bool {
     let why = || "no answer".to_owned();
     match event {
         Event::Inspected { inspection, .. } => *inspection = Err(NotCollected(why())),
-        Event::Noticed { notice: notice @ Notice::DataHash { .. }, .. } => *notice = Notice::NoDataHash { why: why() },
+        Event::Noticed {
+            notice: notice @ Notice::DataHash { .. },
+            ..
+        } => *notice = Notice::NoDataHash { why: why() },
         Event::Etcd { .. } | Event::Noticed { .. } | Event::Member { .. } => return false,
         _ => {}
     }
@@ -152,11 +228,20 @@ fn fail_to_collect(event: &mut Event) -> bool {
 
 #[test]
 fn no_invariant_passes_or_fails_without_evidence() {
-    let entries = include_str!("../data/invariants/events.jsonl").lines().map(|line| serde_json::from_str(line).expect("an event"));
-    let verdicts = Recording(entries.collect()).changed(fail_to_collect).judge_invariants();
+    let entries = include_str!("../data/invariants/events.jsonl")
+        .lines()
+        .map(|line| serde_json::from_str(line).expect("an event"));
+    let verdicts = Recording(entries.collect())
+        .changed(fail_to_collect)
+        .judge_invariants();
     assert_eq!(verdicts.len(), Invariant::ALL.len());
 
-    for InvariantVerdict { invariant, judgement, .. } in verdicts {
+    for InvariantVerdict {
+        invariant,
+        judgement,
+        ..
+    } in verdicts
+    {
         let expected = match invariant {
             // joinder itself is the witness
             Invariant::Limits | Invariant::NothingLeft => Verdict::Pass,
@@ -164,23 +249,42 @@ fn no_invariant_passes_or_fails_without_evidence() {
             Invariant::Cause | Invariant::Endpoints | Invariant::Promoted => Verdict::NotApplicable,
             _ => Verdict::Inconclusive,
         };
-        assert!(judgement.verdict == expected && !judgement.saw.is_empty(), "{judgement:?}");
+        assert!(
+            judgement.verdict == expected && !judgement.saw.is_empty(),
+            "{judgement:?}"
+        );
     }
 }
 
 #[test]
 fn an_inspection_that_an_old_record_lacks_is_not_applicable() {
     let verdicts = Recording::read("join-parallel").judge_invariants();
-    let of_inspections = verdicts.iter().filter(|verdict| verdict.invariant.about().needs_inspection);
-    assert_eq!(of_inspections.map(|verdict| verdict.judgement.verdict).collect::<Vec<_>>(), [Verdict::NotApplicable; 10]);
+    let of_inspections = verdicts
+        .iter()
+        .filter(|verdict| verdict.invariant.about().needs_inspection);
+    assert_eq!(
+        of_inspections
+            .map(|verdict| verdict.judgement.verdict)
+            .collect::<Vec<_>>(),
+        [Verdict::NotApplicable; 10]
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_inspection_that_fails_makes_the_case_inconclusive() {
     let rig = Rig::new();
-    rig.nodes.refuse_calls(|call| matches!(call, Call::Inspect { .. }));
-    let ran = rig.run(&workflow("one", "serial"), "r1", &Stop::new()).await;
-    assert_eq!(ran.result, CaseResult { inconclusive: true, ..CaseResult::default() });
+    rig.nodes
+        .refuse_calls(|call| matches!(call, Call::Inspect { .. }));
+    let ran = rig
+        .run(&workflow("one", "serial"), "r1", &Stop::new())
+        .await;
+    assert_eq!(
+        ran.result,
+        CaseResult {
+            inconclusive: true,
+            ..CaseResult::default()
+        }
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -190,14 +294,27 @@ async fn no_fault_passes_without_its_proof() {
             let rig = Rig::new();
             rig.nodes.blind(blindness);
             // the engine gives the proof for whole nodes
-            for (op, number) in [("signal container", 1), ("signal container", 2), ("pause container", 1), ("pause container", 2)] {
-                let when = When::Next { op, target: format!("one-control-plane-{number}"), times: usize::MAX };
+            for (op, number) in [
+                ("signal container", 1),
+                ("signal container", 2),
+                ("pause container", 1),
+                ("pause container", 2),
+            ] {
+                let when = When::Next {
+                    op,
+                    target: format!("one-control-plane-{number}"),
+                    times: usize::MAX,
+                };
                 rig.engine.disturb(when, Way::Refuse(Fault::NotFound));
             }
 
             // a trigger that never occurs would hide the proof
             let mut tasks = tasks.clone();
-            for fault in tasks.iter_mut().filter_map(|task| task.get_mut("faults")?.as_array_mut()).flatten() {
+            for fault in tasks
+                .iter_mut()
+                .filter_map(|task| task.get_mut("faults")?.as_array_mut())
+                .flatten()
+            {
                 if fault["on"].get("call").is_none() {
                     fault["on"] = json!({"after": "100ms"});
                 }
@@ -205,21 +322,45 @@ async fn no_fault_passes_without_its_proof() {
             tasks.insert(0, json!({"name": "first", "init": {}}));
             let workflow = json!({"version": 2, "cluster": {"name": "one", "controlPlanes": 2}, "tasks": tasks});
 
-            let ran = rig.run(&plan(&workflow.to_string()), "r1", &Stop::new()).await;
+            let ran = rig
+                .run(&plan(&workflow.to_string()), "r1", &Stop::new())
+                .await;
 
-            let judged =
-                ran.events.iter().filter_map(|event| if let Event::Judged { judgement, .. } = event { Some(judgement) } else { None });
-            let faults: Vec<&Judgement> = judged.filter(|judgement| judgement.key() == "fault").collect();
+            let judged = ran.events.iter().filter_map(|event| {
+                if let Event::Judged { judgement, .. } = event {
+                    Some(judgement)
+                } else {
+                    None
+                }
+            });
+            let faults: Vec<&Judgement> = judged
+                .filter(|judgement| judgement.key() == "fault")
+                .collect();
             assert_ne!(faults.len(), 0, "{key} was not judged: {}", ran.reason());
-            assert!(faults.iter().all(|fault| fault.verdict >= Verdict::Inconclusive), "{key}, {blindness:?}: {faults:?}");
+            assert!(
+                faults
+                    .iter()
+                    .all(|fault| fault.verdict >= Verdict::Inconclusive),
+                "{key}, {blindness:?}: {faults:?}"
+            );
         }
     }
 }
 
 #[test]
 fn the_parts_of_real_joins_are_trusted() {
-    for name in ["join-parallel", "join-serial", "join-staged", "join-five", "cluster-scale"] {
-        Recording::read(name).assert_verdict(&json!({"time": {"span": {"slot-wait": {"max": "1h"}}}}), Verdict::Pass, "took");
+    for name in [
+        "join-parallel",
+        "join-serial",
+        "join-staged",
+        "join-five",
+        "cluster-scale",
+    ] {
+        Recording::read(name).assert_verdict(
+            &json!({"time": {"span": {"slot-wait": {"max": "1h"}}}}),
+            Verdict::Pass,
+            "took",
+        );
     }
 }
 
@@ -235,14 +376,29 @@ fn a_reworded_line_of_kubeadm_leaves_the_parts_of_a_join_inconclusive() {
         ("Waiting for", "kubelet-certificate"),
         ("Failed to add etcd member", "slot-wait"),
     ] {
-        run.reworded(text).assert_verdict(&expect, Verdict::Inconclusive, &format!("the start of {part}"));
+        run.reworded(text).assert_verdict(
+            &expect,
+            Verdict::Inconclusive,
+            &format!("the start of {part}"),
+        );
     }
 
     // only the member lists still show the wait
-    let silent = run.reworded("Failed to add etcd member").reworded("too many learner").reworded("unhealthy cluster");
+    let silent = run
+        .reworded("Failed to add etcd member")
+        .reworded("too many learner")
+        .reworded("unhealthy cluster");
     silent.assert_verdict(&expect, Verdict::Inconclusive, "the start of slot-wait");
-    silent.reworded("Adding etcd member").assert_verdict(&expect, Verdict::Inconclusive, "the start of slot-wait");
-    silent.assert_verdict(&json!({"time": {"node": {"max": "1h"}}}), Verdict::Pass, "took");
+    silent.reworded("Adding etcd member").assert_verdict(
+        &expect,
+        Verdict::Inconclusive,
+        "the start of slot-wait",
+    );
+    silent.assert_verdict(
+        &json!({"time": {"node": {"max": "1h"}}}),
+        Verdict::Pass,
+        "took",
+    );
 }
 
 #[test]
@@ -271,13 +427,18 @@ fn a_renamed_metric_of_etcd_is_named() {
 #[test]
 fn a_node_that_was_not_measured_is_not_left_out() {
     let run = Recording::read("join-parallel");
-    let partial = run.changed(|event| !matches!(event, Event::Used { node, .. } if node.ends_with("plane-1")));
+    let partial = run
+        .changed(|event| !matches!(event, Event::Used { node, .. } if node.ends_with("plane-1")));
 
     for component in ["node", "etcd", "kube-apiserver", "kubelet"] {
         for of in ["each", "sum"] {
             let expect = |max| json!({"resources": {component: {"rss": {"max": max, "of": of}}}});
             run.assert_verdict(&expect("99GiB"), Verdict::Pass, "");
-            partial.assert_verdict(&expect("99GiB"), Verdict::Inconclusive, "plane-1 was not measured");
+            partial.assert_verdict(
+                &expect("99GiB"),
+                Verdict::Inconclusive,
+                "plane-1 was not measured",
+            );
             partial.assert_verdict(&expect("1B"), Verdict::Fail, "");
         }
     }
@@ -287,7 +448,9 @@ fn a_node_that_was_not_measured_is_not_left_out() {
 fn a_learner_that_was_missed_is_not_left_out() {
     let missed = Recording::read("join-parallel").changed(|event| match event {
         Event::Etcd { sample, .. } => {
-            sample.members.iter_mut().for_each(|list| list.retain(|member| !member.learner || !member.is_at([10, 213, 0, 13].into())));
+            sample.members.iter_mut().for_each(|list| {
+                list.retain(|member| !member.learner || !member.is_at([10, 213, 0, 13].into()))
+            });
             true
         }
         event => !matches!(event, Event::Member { .. }),
@@ -295,5 +458,11 @@ fn a_learner_that_was_missed_is_not_left_out() {
 
     let judgements = missed.judge(&json!({"promotion": {"max": "1h"}}), &[]);
 
-    assert_eq!(judgements.iter().map(|judgement| judgement.verdict).collect::<Vec<_>>(), [Verdict::Pass, Verdict::Inconclusive]);
+    assert_eq!(
+        judgements
+            .iter()
+            .map(|judgement| judgement.verdict)
+            .collect::<Vec<_>>(),
+        [Verdict::Pass, Verdict::Inconclusive]
+    );
 }

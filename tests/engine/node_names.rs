@@ -7,7 +7,10 @@ use crate::support::{Rig, Script, plan};
 #[tokio::test(start_paused = true)]
 async fn a_node_with_a_name_of_its_own_joins_is_waited_for_is_reset_and_joins_again() {
     let rig = Rig::new();
-    rig.nodes.script("one-control-plane-2", Script::Named("master-02.lab.example"));
+    rig.nodes.script(
+        "one-control-plane-2",
+        Script::Named("master-02.lab.example"),
+    );
     let plan = plan(
         "{version: 2, cluster: {name: one, controlPlanes: 2}, tasks: [
            {name: init, init: {}},
@@ -20,5 +23,11 @@ async fn a_node_with_a_name_of_its_own_joins_is_waited_for_is_reset_and_joins_ag
 
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
 
-    assert_eq!((ran.result.failed.as_deref(), ran.result.inconclusive), (None, false), "{}\n{}", ran.reason(), ran.told());
+    assert_eq!(
+        (ran.result.failed.as_deref(), ran.result.inconclusive),
+        (None, false),
+        "{}\n{}",
+        ran.reason(),
+        ran.told()
+    );
 }

@@ -11,8 +11,11 @@ use crate::support::{Ran, Rig, Script, plan, workflow};
 #[tokio::test(start_paused = true)]
 async fn a_node_that_dies_while_booting_is_told_with_its_last_lines() {
     let rig = Rig::new();
-    rig.engine.doom("one-control-plane-2", 7, "systemd: no cgroup\nexiting\n");
-    let ran = rig.run(&workflow("one", "parallel"), "r1", &Stop::new()).await;
+    rig.engine
+        .doom("one-control-plane-2", 7, "systemd: no cgroup\nexiting\n");
+    let ran = rig
+        .run(&workflow("one", "parallel"), "r1", &Stop::new())
+        .await;
     assert_eq!(ran.result.failed.as_deref(), Some("create"));
     insta::assert_snapshot!(ran.reason());
     assert_eq!(ran.left, [""; 0]);
@@ -33,7 +36,10 @@ async fn a_node_that_dies_during_its_join_fails_alone() {
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), kill);
     assert_eq!(ran.result.failed.as_deref(), Some("join"));
     assert!(
-        ran.reason().contains("1 of 3 nodes did not join") && ran.reason().contains("lost the agent in one-control-plane-3"),
+        ran.reason().contains("1 of 3 nodes did not join")
+            && ran
+                .reason()
+                .contains("lost the agent in one-control-plane-3"),
         "{}",
         ran.reason()
     );
@@ -45,12 +51,15 @@ async fn kubeadm_that_fails_on_one_node_does_not_stop_the_others() {
     for order in ["parallel", "serial"] {
         let rig = Rig::new();
         let error = "error execution phase etcd-join: error creating local etcd static pod manifest file: etcdserver: unhealthy cluster";
-        rig.nodes.script("one-control-plane-2", Script::Fails(error));
+        rig.nodes
+            .script("one-control-plane-2", Script::Fails(error));
         let ran = rig.run(&workflow("one", order), "r1", &Stop::new()).await;
         assert_eq!(ran.result.failed.as_deref(), Some("join"));
         assert_eq!(
             ran.reason(),
-            format!("1 of 3 nodes did not join\n  kubeadm join failed on one-control-plane-2 in phase etcd-join: {error}"),
+            format!(
+                "1 of 3 nodes did not join\n  kubeadm join failed on one-control-plane-2 in phase etcd-join: {error}"
+            ),
             "{order}"
         );
         let failed = |e: &Event| matches!(e, Event::KubeadmFinished { phase: Some(phase), code: Some(1), .. } if phase == "etcd-join");
@@ -67,7 +76,9 @@ async fn kubeadm_that_never_ends_is_ended_at_the_tasks_limit() {
         for script in [Script::Hangs, Script::Stubborn] {
             let rig = Rig::new();
             rig.nodes.script(node, script);
-            let ran = rig.run(&workflow("one", "parallel"), "r1", &Stop::new()).await;
+            let ran = rig
+                .run(&workflow("one", "parallel"), "r1", &Stop::new())
+                .await;
             let limit = Duration::from_mins(5);
             let late = if node.ends_with('1') { 1 } else { 2 };
             assert_eq!(ran.outcomes()[late], Outcome::TimedOut { limit });
@@ -81,17 +92,32 @@ async fn kubeadm_that_never_ends_is_ended_at_the_tasks_limit() {
 #[tokio::test(start_paused = true)]
 async fn a_balancer_that_cannot_be_told_is_the_error_and_kubeadm_does_not_wait_for_it() {
     let rig = Rig::new();
-    rig.nodes.script("one-control-plane-1", Script::WaitsForBalancer);
-    let steps = "[{name: create, create: {}}, {name: pause, wait: {time: 2m}}, {name: init, init: {}}]";
-    let plan = plan(&format!("{{version: 2, cluster: {{name: one, controlPlanes: 3}}, tasks: {steps}}}"));
+    rig.nodes
+        .script("one-control-plane-1", Script::WaitsForBalancer);
+    let steps =
+        "[{name: create, create: {}}, {name: pause, wait: {time: 2m}}, {name: init, init: {}}]";
+    let plan = plan(&format!(
+        "{{version: 2, cluster: {{name: one, controlPlanes: 3}}, tasks: {steps}}}"
+    ));
     let refuse = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
-        let when = crate::support::engine::When::Next { op: "write files", target: "one-lb".into(), times: 1 };
-        rig.engine.disturb(when, crate::support::engine::Way::Refuse(joinder::engine::Fault::Other));
+        let when = crate::support::engine::When::Next {
+            op: "write files",
+            target: "one-lb".into(),
+            times: 1,
+        };
+        rig.engine.disturb(
+            when,
+            crate::support::engine::Way::Refuse(joinder::engine::Fault::Other),
+        );
     };
     let stop = Stop::new();
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), refuse);
-    assert!(ran.reason().starts_with("cannot write files one-lb"), "{:?}", ran.outcomes());
+    assert!(
+        ran.reason().starts_with("cannot write files one-lb"),
+        "{:?}",
+        ran.outcomes()
+    );
     assert_eq!(rig.nodes.cancelled(), ["one-control-plane-1"]);
 }
 
@@ -113,8 +139,9 @@ async fn an_api_server_that_never_gets_ready_does_not_outlive_a_stop() {
 #[tokio::test(start_paused = true)]
 async fn in_flight_bounds_how_many_join_at_once() {
     let rig = Rig::new();
-    let plan =
-        plan("{version: 2, cluster: {name: one, controlPlanes: 5}, tasks: [{name: init, init: {}}, {name: join, join: {inFlight: 2}}]}");
+    let plan = plan(
+        "{version: 2, cluster: {name: one, controlPlanes: 5}, tasks: [{name: init, init: {}}, {name: join, join: {inFlight: 2}}]}",
+    );
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
     let (mut now, mut most) = (0, 0);
     for event in &ran.events {
@@ -122,7 +149,12 @@ async fn in_flight_bounds_how_many_join_at_once() {
         now -= i32::from(matches!(event, Event::KubeadmFinished { .. }));
         most = most.max(now);
     }
-    assert_eq!((most, ran.result.failed.as_deref()), (2, None), "{}", ran.reason());
+    assert_eq!(
+        (most, ran.result.failed.as_deref()),
+        (2, None),
+        "{}",
+        ran.reason()
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -136,22 +168,43 @@ async fn a_failure_that_is_known_does_not_fail_the_run_and_any_other_does() {
     };
     let verdict = |ran: &Ran| {
         ran.events.iter().find_map(|e| {
-            let Event::Judged { judgement, .. } = e else { return None };
-            judgement.name.starts_with("known bad").then_some(judgement.verdict)
+            let Event::Judged { judgement, .. } = e else {
+                return None;
+            };
+            judgement
+                .name
+                .starts_with("known bad")
+                .then_some(judgement.verdict)
         })
     };
     for (error, minor, fails, known, failed) in [
-        ("can only promote", "1.36", true, Some(Verdict::Known), false),
+        (
+            "can only promote",
+            "1.36",
+            true,
+            Some(Verdict::Known),
+            false,
+        ),
         ("something else", "1.36", true, Some(Verdict::Fail), true),
         ("can only promote", "1.36", false, Some(Verdict::Fail), true),
         ("can only promote", "1.35", true, None, true),
     ] {
         let rig = Rig::new();
         if fails {
-            rig.nodes.script("one-control-plane-2", Script::Fails("error execution phase etcd: can only promote a learner"));
+            rig.nodes.script(
+                "one-control-plane-2",
+                Script::Fails("error execution phase etcd: can only promote a learner"),
+            );
         }
-        let ran = rig.run(&plan(&text(error, minor)), "r1", &Stop::new()).await;
-        assert_eq!((verdict(&ran), ran.result.failed.is_some()), (known, failed), "{error:?} {minor} {fails}: {}", ran.reason());
+        let ran = rig
+            .run(&plan(&text(error, minor)), "r1", &Stop::new())
+            .await;
+        assert_eq!(
+            (verdict(&ran), ran.result.failed.is_some()),
+            (known, failed),
+            "{error:?} {minor} {fails}: {}",
+            ran.reason()
+        );
         assert_eq!(ran.left, [""; 0]);
     }
 }
@@ -164,7 +217,21 @@ async fn what_nobody_could_look_at_is_undecided_and_never_passed() {
         {name: wait, wait: {time: 1s}, expect: {members: {voters: 9}}}]}";
     let rig = Rig::new();
     let ran = rig.run(&plan(text), "r1", &Stop::new()).await;
-    let of_a_task = |e: &Event| if let Event::Judged { index: 1.., judgement, .. } = e { Some(judgement.verdict) } else { None };
-    assert_eq!(ran.events.iter().filter_map(of_a_task).collect::<Vec<_>>(), [Verdict::Inconclusive; 3]);
+    let of_a_task = |e: &Event| {
+        if let Event::Judged {
+            index: 1..,
+            judgement,
+            ..
+        } = e
+        {
+            Some(judgement.verdict)
+        } else {
+            None
+        }
+    };
+    assert_eq!(
+        ran.events.iter().filter_map(of_a_task).collect::<Vec<_>>(),
+        [Verdict::Inconclusive; 3]
+    );
     assert!(ran.result.inconclusive && ran.result.failed.is_none());
 }

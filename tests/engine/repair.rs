@@ -27,15 +27,20 @@ async fn run(rig: &Rig, tasks: &[&str]) -> Ran {
 }
 
 fn resets(ran: &Ran) -> usize {
-    ran.events.iter().filter(|e| matches!(e, Event::KubeadmStarted { argv, .. } if argv[1] == "reset")).count()
+    ran.events
+        .iter()
+        .filter(|e| matches!(e, Event::KubeadmStarted { argv, .. } if argv[1] == "reset"))
+        .count()
 }
 
-const AGAIN: &str = "{name: again, join: {nodes: cp2}, expect: {joins: ok, members: {voters: 2, learners: 0}}}";
+const AGAIN: &str =
+    "{name: again, join: {nodes: cp2}, expect: {joins: ok, members: {voters: 2, learners: 0}}}";
 
 #[tokio::test(start_paused = true)]
 async fn a_learner_that_the_reset_leaves_is_taken_out_and_the_node_joins_again() {
     let rig = Rig::new();
-    rig.nodes.script("one-control-plane-2", Script::LeavesMember);
+    rig.nodes
+        .script("one-control-plane-2", Script::LeavesMember);
     let repair = "{name: repair, repair: {}, expect: {members: {voters: 1, learners: 0}}}";
     let ran = run(&rig, &[&killed("MemberAdd"), repair, AGAIN]).await;
     assert_eq!(ran.result.failed, None, "{}", ran.told());
@@ -50,7 +55,12 @@ async fn what_the_reset_itself_takes_out_is_told_so() {
     let repair = "{name: repair, repair: {nodes: cp2}}";
     let ran = run(&rig, &[&killed("MemberAdd"), repair, AGAIN]).await;
     assert_eq!(ran.result.failed, None, "{}", ran.told());
-    assert!(ran.told().contains("kubeadm reset; that also removed its unnamed-learner from etcd"), "{}", ran.told());
+    assert!(
+        ran.told()
+            .contains("kubeadm reset; that also removed its unnamed-learner from etcd"),
+        "{}",
+        ran.told()
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -60,7 +70,12 @@ async fn a_voter_goes_out_of_etcd_before_its_data_goes() {
     let ran = run(&rig, &[&killed("MemberPromote"), repair, AGAIN]).await;
     assert_eq!(ran.result.failed, None, "{}", ran.told());
     // this reset takes its member out, if it is still there
-    assert!(ran.told().contains("kubeadm reset; removed its voter 2 from etcd via one-control-plane-1"), "{}", ran.told());
+    assert!(
+        ran.told()
+            .contains("kubeadm reset; removed its voter 2 from etcd via one-control-plane-1"),
+        "{}",
+        ran.told()
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -70,7 +85,10 @@ async fn nothing_to_repair_is_said_and_nothing_is_done() {
     let one = "{name: one, repair: {nodes: [cp2, cp3]}}";
     let ran = run(&rig, &["{name: join, join: {}}", all, one]).await;
     assert_eq!(ran.result.failed, None, "{}", ran.told());
-    for text in ["no failed joins and no orphaned learners", "nothing to repair on one-control-plane-3: its last join did not fail"] {
+    for text in [
+        "no failed joins and no orphaned learners",
+        "nothing to repair on one-control-plane-3: its last join did not fail",
+    ] {
         assert!(ran.told().contains(text), "{text}: {}", ran.told());
     }
     assert_eq!(resets(&ran), 0, "who has joined stays");
@@ -82,8 +100,22 @@ async fn a_voter_stays_where_it_is_needed_for_the_quorum() {
     let third = "{name: third, join: {nodes: cp3}, expect: {joins: {cp3: {fails: it was killed, residue: voter}}},
         faults: [{id: killed, on: {call: MemberPromote, node: cp3, at: answer}, do: {kill: {what: kubeadm, nodes: cp3}}}]}";
     let dead = "{name: dead, fault: {id: dead, do: {kill: {what: node, nodes: cp2}}}}";
-    let ran = run(&rig, &["{name: second, join: {nodes: cp2}}", third, dead, "{name: repair, repair: {nodes: cp3}}"]).await;
-    assert_eq!(ran.result.failed.as_deref(), Some("repair"), "{}", ran.told());
+    let ran = run(
+        &rig,
+        &[
+            "{name: second, join: {nodes: cp2}}",
+            third,
+            dead,
+            "{name: repair, repair: {nodes: cp3}}",
+        ],
+    )
+    .await;
+    assert_eq!(
+        ran.result.failed.as_deref(),
+        Some("repair"),
+        "{}",
+        ran.told()
+    );
     let why = "cannot repair one-control-plane-3: only 1 of the 2 remaining voters answer, so the quorum would be lost";
     let reason = ran.outcome("repair").reason().unwrap_or_default();
     assert!(reason.contains(why), "{reason}");
@@ -95,7 +127,16 @@ async fn the_learner_of_a_node_that_is_dead_is_taken_out_without_a_reset() {
     let rig = Rig::new();
     let dead = "{name: dead, fault: {id: dead, do: {kill: {what: node, nodes: cp2}}}}";
     let third = "{name: third, join: {nodes: cp3}, expect: {joins: ok}}";
-    let ran = run(&rig, &[&killed("MemberAdd"), dead, "{name: repair, repair: {}}", third]).await;
+    let ran = run(
+        &rig,
+        &[
+            &killed("MemberAdd"),
+            dead,
+            "{name: repair, repair: {}}",
+            third,
+        ],
+    )
+    .await;
     assert_eq!(ran.result.failed, None, "{}", ran.told());
     let text = "so nothing could be reset; removed its unnamed-learner 2 from etcd via one-control-plane-1";
     assert!(ran.told().contains(text), "{}", ran.told());
@@ -104,15 +145,24 @@ async fn the_learner_of_a_node_that_is_dead_is_taken_out_without_a_reset() {
 
 #[tokio::test(start_paused = true)]
 async fn a_learner_that_has_started_is_taken_out_whether_the_reset_does_it_or_not() {
-    for (leaves, text) in
-        [(true, "removed its named-learner 2 from etcd via one-control-plane-1"), (false, "that also removed its named-learner from etcd")]
-    {
+    for (leaves, text) in [
+        (
+            true,
+            "removed its named-learner 2 from etcd via one-control-plane-1",
+        ),
+        (false, "that also removed its named-learner from etcd"),
+    ] {
         let rig = Rig::new();
         if leaves {
-            rig.nodes.script("one-control-plane-2", Script::LeavesMember);
+            rig.nodes
+                .script("one-control-plane-2", Script::LeavesMember);
         }
         let repair = "{name: repair, repair: {}, expect: {members: {voters: 1, learners: 0}}}";
-        let ran = run(&rig, &[&killed_at("MemberPromote", "request"), repair, AGAIN]).await;
+        let ran = run(
+            &rig,
+            &[&killed_at("MemberPromote", "request"), repair, AGAIN],
+        )
+        .await;
         assert_eq!(ran.result.failed, None, "{}", ran.told());
         assert!(ran.told().contains(text), "{}", ran.told());
     }
@@ -122,8 +172,21 @@ async fn a_learner_that_has_started_is_taken_out_whether_the_reset_does_it_or_no
 async fn a_reset_that_nobody_can_confirm_is_no_success() {
     let rig = Rig::new();
     let dead = "{name: dead, fault: {id: dead, do: {kill: {what: node, nodes: [cp1, cp2]}}}}";
-    let ran = run(&rig, &["{name: join, join: {}}", dead, "{name: reset, reset: {nodes: cp3}}"]).await;
-    assert_eq!(ran.result.failed.as_deref(), Some("reset"), "{}", ran.told());
+    let ran = run(
+        &rig,
+        &[
+            "{name: join, join: {}}",
+            dead,
+            "{name: reset, reset: {nodes: cp3}}",
+        ],
+    )
+    .await;
+    assert_eq!(
+        ran.result.failed.as_deref(),
+        Some("reset"),
+        "{}",
+        ran.told()
+    );
     let reason = ran.outcome("reset").reason().unwrap_or_default();
     let why = "kubeadm reset on one-control-plane-3 has left possibly its etcd member: there is no quorum that could remove it (one-control-plane-1, one-control-plane-2 did not answer)";
     assert!(reason.starts_with(why), "{reason}");
@@ -132,8 +195,13 @@ async fn a_reset_that_nobody_can_confirm_is_no_success() {
 #[tokio::test(start_paused = true)]
 async fn a_learner_without_a_name_that_a_reset_leaves_is_told() {
     let rig = Rig::new();
-    rig.nodes.script("one-control-plane-2", Script::LeavesMember);
-    let ran = run(&rig, &[&killed("MemberAdd"), "{name: reset, reset: {nodes: cp2}}"]).await;
+    rig.nodes
+        .script("one-control-plane-2", Script::LeavesMember);
+    let ran = run(
+        &rig,
+        &[&killed("MemberAdd"), "{name: reset, reset: {nodes: cp2}}"],
+    )
+    .await;
     assert_eq!(ran.result.failed, None, "{}", ran.told());
     assert!(
         ran.told().contains("kubeadm reset on one-control-plane-2 left its unnamed learner 2, according to one-control-plane-1"),

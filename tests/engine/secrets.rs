@@ -27,7 +27,12 @@ tasks:
 "#;
 
 fn case_started(plan: &Plan) -> Event {
-    let recorded = CasePlan { cluster: "one".into(), max_learners: 1, workflow: plan.workflow.clone(), ..CasePlan::default() };
+    let recorded = CasePlan {
+        cluster: "one".into(),
+        max_learners: 1,
+        workflow: plan.workflow.clone(),
+        ..CasePlan::default()
+    };
     let event = json!({
         "type": "case-started", "index": 1, "of": 1, "case": "test", "choice": [], "repeat": "", "folder": "", "file": plan.file,
         "summary": "", "tasks": plan.outline(), "image": "node", "kubernetes": "v1.36.3", "etcd": "3.6.16", "plan": recorded,
@@ -38,17 +43,27 @@ fn case_started(plan: &Plan) -> Event {
 #[tokio::test(start_paused = true)]
 async fn expectations_on_secrets_are_judged_alike_live_and_from_the_masked_record() {
     let (rig, plan) = (Rig::new(), plan(WORKFLOW));
-    rig.nodes.script("one-control-plane-2", Script::Fails("error execution phase etcd-join: printed-secret-23 is refused"));
+    rig.nodes.script(
+        "one-control-plane-2",
+        Script::Fails("error execution phase etcd-join: printed-secret-23 is refused"),
+    );
 
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
 
     let verdicts = ran.events.iter().filter_map(|event| match event {
-        Event::Judged { judgement, .. } if ["joins", "logs"].contains(&judgement.key()) => Some(judgement.verdict),
+        Event::Judged { judgement, .. } if ["joins", "logs"].contains(&judgement.key()) => {
+            Some(judgement.verdict)
+        }
         _ => None,
     });
     assert_eq!(verdicts.collect::<Vec<_>>(), [Verdict::Pass; 2]);
 
-    let start = Entry { seq: 0, at: Stamp::default(), event: case_started(&plan) }.masked();
+    let start = Entry {
+        seq: 0,
+        at: Stamp::default(),
+        event: case_started(&plan),
+    }
+    .masked();
     let mut replay = Replay::default();
     for entry in [start].into_iter().chain(ran.entries) {
         assert!(!format!("{entry:?}").contains("secret-23"), "{entry:?}");

@@ -8,18 +8,30 @@ use joinder::event::{Event, Outcome};
 use joinder::expect::{Expectations, Members};
 use joinder::runner::CaseResult;
 use joinder::runner::{Group, Step, Task};
-use joinder::step::{Cmd, Command, Copy, Ending, Exec, Export, Join, Location, OutputWanted, Part, Restart, State, Wait, WaitFor};
+use joinder::step::{
+    Cmd, Command, Copy, Ending, Exec, Export, Join, Location, OutputWanted, Part, Restart, State,
+    Wait, WaitFor,
+};
 use joinder::sys::stop::Stop;
 use joinder::workflow::{Compare, Named, Selector, Span, When};
 
 use crate::support::{Ran, Rig, Script, alone, numbered, task, with, with_size};
 
 fn picks(words: &[&str]) -> Selector {
-    Selector(words.iter().map(|word| word.parse().expect("a pick")).collect())
+    Selector(
+        words
+            .iter()
+            .map(|word| word.parse().expect("a pick"))
+            .collect(),
+    )
 }
 
 fn cmd(script: &str) -> Step {
-    Step::Cmd(Cmd { program: "sh".into(), args: vec!["-c".to_owned(), script.to_owned()], dir: None })
+    Step::Cmd(Cmd {
+        program: "sh".into(),
+        args: vec!["-c".to_owned(), script.to_owned()],
+        dir: None,
+    })
 }
 
 fn exec(nodes: &[&str], command: &[&str]) -> Exec {
@@ -35,15 +47,29 @@ fn exec(nodes: &[&str], command: &[&str]) -> Exec {
 }
 
 fn restart(nodes: &[&str], what: Part, how: Ending) -> Restart {
-    Restart { nodes: picks(nodes), what, how, parallel: false, allow_empty: false }
+    Restart {
+        nodes: picks(nodes),
+        what,
+        how,
+        parallel: false,
+        allow_empty: false,
+    }
 }
 
 fn wait(until: State) -> Wait {
-    Wait { what: WaitFor::Until(until), nodes: None, within: None, allow_empty: false }
+    Wait {
+        what: WaitFor::Until(until),
+        nodes: None,
+        within: None,
+        allow_empty: false,
+    }
 }
 
 fn pause(time: Duration) -> Step {
-    Step::Wait(Wait { what: WaitFor::Time(Span(time)), ..wait(State::Ready) })
+    Step::Wait(Wait {
+        what: WaitFor::Time(Span(time)),
+        ..wait(State::Ready)
+    })
 }
 
 fn group(tasks: Vec<Task>, keep_going: bool) -> Task {
@@ -51,11 +77,21 @@ fn group(tasks: Vec<Task>, keep_going: bool) -> Task {
 }
 
 fn copy(from: Location, to: Location) -> Step {
-    Step::Copy(Copy { from, to, allow_empty: false })
+    Step::Copy(Copy {
+        from,
+        to,
+        allow_empty: false,
+    })
 }
 
 fn voters(count: usize) -> Expectations {
-    Expectations { members: Some(Members { voters: Some(Compare::just(count)), ..Members::default() }), ..Expectations::default() }
+    Expectations {
+        members: Some(Members {
+            voters: Some(Compare::just(count)),
+            ..Members::default()
+        }),
+        ..Expectations::default()
+    }
 }
 
 /// Runs these tasks on a cluster that is there.
@@ -70,7 +106,10 @@ async fn reason(rig: &Rig, step: Step) -> String {
     let ran = ran(rig, vec![task("it", step)]).await;
     match ran.outcome("it") {
         Outcome::Failed { reason } | Outcome::NotStarted { reason } => reason,
-        other @ (Outcome::Passed | Outcome::TimedOut { .. } | Outcome::Stopped | Outcome::Skipped { .. }) => panic!("{other:?}"),
+        other @ (Outcome::Passed
+        | Outcome::TimedOut { .. }
+        | Outcome::Stopped
+        | Outcome::Skipped { .. }) => panic!("{other:?}"),
     }
 }
 
@@ -78,9 +117,18 @@ async fn reason(rig: &Rig, step: Step) -> String {
 #[tokio::test]
 async fn a_command_is_heard_and_its_end_is_told_apart() {
     let rig = Rig::new();
-    let (mut slow, missing) = (task("slow", cmd("sleep 100")), Step::Cmd(Cmd { program: "no-such-program".into(), ..Cmd::default() }));
+    let (mut slow, missing) = (
+        task("slow", cmd("sleep 100")),
+        Step::Cmd(Cmd {
+            program: "no-such-program".into(),
+            ..Cmd::default()
+        }),
+    );
     slow.timeout = Span(Duration::from_millis(300));
-    let ignored = |name: &str, step| Task { ignore_error: true, ..task(name, step) };
+    let ignored = |name: &str, step| Task {
+        ignore_error: true,
+        ..task(name, step)
+    };
     slow.ignore_error = true;
     let mut plan = alone(vec![
         task("good", cmd("echo $GREETING; echo $ARTIFACTS >&2")),
@@ -91,45 +139,112 @@ async fn a_command_is_heard_and_its_end_is_told_apart() {
         task("leaky", cmd("sleep 1000 & echo $!")),
     ]);
     plan.env = vec![("GREETING".into(), "hello".into())];
-    let ran = rig.run_timed(&plan, "r1", &Stop::new(), false, Duration::ZERO).await;
+    let ran = rig
+        .run_timed(&plan, "r1", &Stop::new(), false, Duration::ZERO)
+        .await;
     assert_eq!(ran.result, CaseResult::default(), "{:?}", ran.outcomes());
     let output = ran.output();
     assert!(output.contains(&": hello".to_owned()), "{output:?}");
-    assert!(output.iter().any(|line| line.starts_with("! /") && !line.ends_with("/nodes")), "{output:?}");
-    let failed = |reason: &str| Outcome::Failed { reason: reason.into() };
+    assert!(
+        output
+            .iter()
+            .any(|line| line.starts_with("! /") && !line.ends_with("/nodes")),
+        "{output:?}"
+    );
+    let failed = |reason: &str| Outcome::Failed {
+        reason: reason.into(),
+    };
     assert_eq!(ran.outcome("bad"), failed("sh -c exit 3: exit code 3"));
-    assert_eq!(ran.outcome("killed"), failed("sh -c kill -KILL $$: killed by SIGKILL"));
-    assert!(matches!(ran.outcome("missing"), Outcome::NotStarted { reason } if reason.contains("No such file")));
-    assert_eq!(ran.outcome("slow"), Outcome::TimedOut { limit: Duration::from_millis(300) });
+    assert_eq!(
+        ran.outcome("killed"),
+        failed("sh -c kill -KILL $$: killed by SIGKILL")
+    );
+    assert!(
+        matches!(ran.outcome("missing"), Outcome::NotStarted { reason } if reason.contains("No such file"))
+    );
+    assert_eq!(
+        ran.outcome("slow"),
+        Outcome::TimedOut {
+            limit: Duration::from_millis(300)
+        }
+    );
     let child = output.last().expect("its id").trim_start_matches(": ");
-    assert!(ran.told().contains(&format!("sh left processes running, which joinder killed: {child} (sleep 1000)")), "{}", ran.told());
+    assert!(
+        ran.told().contains(&format!(
+            "sh left processes running, which joinder killed: {child} (sleep 1000)"
+        )),
+        "{}",
+        ran.told()
+    );
 }
 
 #[tokio::test]
 async fn the_folder_of_artifacts_is_written_out_when_a_process_runs() {
     let rig = Rig::new();
     let text = "{version: 2, tasks: [{name: say, cmd: sh, args: [-c, 'echo {{ .env.ARTIFACTS }}x $ARTIFACTS; pwd'], dir: '{{ .env.ARTIFACTS }}'}]}";
-    let ran = rig.run_timed(&crate::support::plan(text), "r1", &Stop::new(), false, Duration::ZERO).await;
+    let ran = rig
+        .run_timed(
+            &crate::support::plan(text),
+            "r1",
+            &Stop::new(),
+            false,
+            Duration::ZERO,
+        )
+        .await;
     assert_eq!(ran.outcome("say"), Outcome::Passed);
     let output = ran.output();
-    let (told, own) = output[0].trim_start_matches(": ").split_once("x ").expect("both");
-    assert!(told == own && told.starts_with('/') && output[1] == format!(": {own}"), "{output:?}");
+    let (told, own) = output[0]
+        .trim_start_matches(": ")
+        .split_once("x ")
+        .expect("both");
+    assert!(
+        told == own && told.starts_with('/') && output[1] == format!(": {own}"),
+        "{output:?}"
+    );
 }
 
 #[tokio::test]
 async fn a_failure_in_a_group_stops_the_others_and_all_are_told() {
     for keep_going in [false, true] {
         let rig = Rig::new();
-        let tasks = vec![task("bad", cmd("exit 3")), task("slow", cmd("sleep 1; echo done")), task("quick", Step::Expect)];
+        let tasks = vec![
+            task("bad", cmd("exit 3")),
+            task("slow", cmd("sleep 1; echo done")),
+            task("quick", Step::Expect),
+        ];
         let plan = alone(vec![group(tasks, keep_going), task("next", cmd("true"))]);
-        let ran = rig.run_timed(&plan, "r1", &Stop::new(), false, Duration::ZERO).await;
+        let ran = rig
+            .run_timed(&plan, "r1", &Stop::new(), false, Duration::ZERO)
+            .await;
         assert_eq!(ran.result.failed.as_deref(), Some("group"));
-        assert_eq!(ran.outcome("group"), Outcome::Failed { reason: "1 of 3 tasks failed: bad".into() });
-        assert_eq!(ran.outcome("bad"), Outcome::Failed { reason: "sh -c exit 3: exit code 3".into() });
-        assert_eq!(ran.outcome("slow"), if keep_going { Outcome::Passed } else { Outcome::Stopped });
+        assert_eq!(
+            ran.outcome("group"),
+            Outcome::Failed {
+                reason: "1 of 3 tasks failed: bad".into()
+            }
+        );
+        assert_eq!(
+            ran.outcome("bad"),
+            Outcome::Failed {
+                reason: "sh -c exit 3: exit code 3".into()
+            }
+        );
+        assert_eq!(
+            ran.outcome("slow"),
+            if keep_going {
+                Outcome::Passed
+            } else {
+                Outcome::Stopped
+            }
+        );
         assert_eq!(ran.outcome("quick"), Outcome::Passed);
         assert_eq!(ran.output().len(), usize::from(keep_going));
-        assert_eq!(ran.outcome("next"), Outcome::Skipped { reason: "task \"group\" failed".into() });
+        assert_eq!(
+            ran.outcome("next"),
+            Outcome::Skipped {
+                reason: "task \"group\" failed".into()
+            }
+        );
     }
 }
 
@@ -137,8 +252,17 @@ async fn a_failure_in_a_group_stops_the_others_and_all_are_told() {
 async fn joins_and_commands_run_side_by_side_and_each_is_judged() {
     let rig = Rig::new();
     let joins = ["cp2", "cp3"].map(|pick| {
-        let mut join = task(pick, Step::Join(Join { nodes: Some(picks(&[pick])), ..Default::default() }));
-        join.expect.members = Some(Members { learners: Some(Compare::just(0)), ..Members::default() });
+        let mut join = task(
+            pick,
+            Step::Join(Join {
+                nodes: Some(picks(&[pick])),
+                ..Default::default()
+            }),
+        );
+        join.expect.members = Some(Members {
+            learners: Some(Compare::just(0)),
+            ..Members::default()
+        });
         join
     });
     let mut plan = with(vec![group(joins.into(), false)]);
@@ -147,11 +271,32 @@ async fn joins_and_commands_run_side_by_side_and_each_is_judged() {
     plan.tasks[1].expect = voters(3);
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
     assert_eq!(ran.result, CaseResult::default(), "{:?}", ran.outcomes());
-    let judged: Vec<usize> =
-        ran.events.iter().filter_map(|e| if let Event::Judged { index: index @ 1.., .. } = e { Some(*index) } else { None }).collect();
-    assert_eq!((judged.len(), judged.last()), (3, Some(&2)), "the group is judged last: {judged:?}");
-    let began = ran.events.iter().position(|e| matches!(e, Event::KubeadmStarted { node, .. } if node.ends_with("plane-3")));
-    let ended = ran.events.iter().position(|e| matches!(e, Event::KubeadmFinished { node, .. } if node.ends_with("plane-2")));
+    let judged: Vec<usize> = ran
+        .events
+        .iter()
+        .filter_map(|e| {
+            if let Event::Judged {
+                index: index @ 1.., ..
+            } = e
+            {
+                Some(*index)
+            } else {
+                None
+            }
+        })
+        .collect();
+    assert_eq!(
+        (judged.len(), judged.last()),
+        (3, Some(&2)),
+        "the group is judged last: {judged:?}"
+    );
+    let began = ran
+        .events
+        .iter()
+        .position(|e| matches!(e, Event::KubeadmStarted { node, .. } if node.ends_with("plane-3")));
+    let ended = ran.events.iter().position(
+        |e| matches!(e, Event::KubeadmFinished { node, .. } if node.ends_with("plane-2")),
+    );
     assert!(began < ended, "both were under way at once");
 }
 
@@ -160,9 +305,21 @@ async fn a_skipped_group_tells_of_all_its_tasks() {
     let rig = Rig::new();
     rig.nodes.program("one-control-plane-1", "false", &[], 1);
     let tasks = vec![task("a", Step::Expect), task("b", Step::Expect)];
-    let ran = ran(&rig, vec![task("fails", Step::Exec(exec(&["cp1"], &["false"]))), group(tasks, false)]).await;
+    let ran = ran(
+        &rig,
+        vec![
+            task("fails", Step::Exec(exec(&["cp1"], &["false"]))),
+            group(tasks, false),
+        ],
+    )
+    .await;
     for name in ["group", "a", "b"] {
-        assert_eq!(ran.outcome(name), Outcome::Skipped { reason: "task \"fails\" failed".into() });
+        assert_eq!(
+            ran.outcome(name),
+            Outcome::Skipped {
+                reason: "task \"fails\" failed".into()
+            }
+        );
     }
 }
 
@@ -170,15 +327,29 @@ async fn a_skipped_group_tells_of_all_its_tasks() {
 async fn a_command_runs_in_the_nodes_that_are_meant_one_after_the_other() {
     let rig = Rig::new();
     for n in 1..=3 {
-        rig.nodes.program(&format!("one-control-plane-{n}"), "hostname", &[&format!("I am {n}")], 0);
+        rig.nodes.program(
+            &format!("one-control-plane-{n}"),
+            "hostname",
+            &[&format!("I am {n}")],
+            0,
+        );
     }
     let mut wanted = exec(&["control-planes"], &["hostname"]);
-    wanted.output = Some(OutputWanted { contains: vec!["I am".into()], lacks: vec!["nobody".into()] });
+    wanted.output = Some(OutputWanted {
+        contains: vec!["I am".into()],
+        lacks: vec!["nobody".into()],
+    });
     let ran = ran(&rig, vec![task("it", Step::Exec(wanted.clone()))]).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
-    assert_eq!(ran.output(), [1, 2, 3].map(|n| format!("one-control-plane-{n}: I am {n}")));
+    assert_eq!(
+        ran.output(),
+        [1, 2, 3].map(|n| format!("one-control-plane-{n}: I am {n}"))
+    );
 
-    wanted.output = Some(OutputWanted { contains: vec!["I am 1".into()], lacks: vec!["I am 1".into()] });
+    wanted.output = Some(OutputWanted {
+        contains: vec!["I am 1".into()],
+        lacks: vec!["I am 1".into()],
+    });
     let reason = reason(&rig, Step::Exec(wanted)).await;
     insta::assert_snapshot!(reason);
 }
@@ -187,7 +358,8 @@ async fn a_command_runs_in_the_nodes_that_are_meant_one_after_the_other() {
 async fn an_exit_code_that_is_not_wanted_fails_on_each_node_that_gives_it() {
     let rig = Rig::new();
     for n in 1..=2 {
-        rig.nodes.program(&format!("one-control-plane-{n}"), "test", &["a", "b"], n);
+        rig.nodes
+            .program(&format!("one-control-plane-{n}"), "test", &["a", "b"], n);
     }
     let mut all = exec(&["control-planes"], &["test"]);
     all.parallel = true;
@@ -197,21 +369,41 @@ async fn an_exit_code_that_is_not_wanted_fails_on_each_node_that_gives_it() {
     let ran = ran(&rig, vec![task("it", Step::Exec(all))]).await;
     assert_eq!(ran.outcome("it"), Outcome::Passed);
     let missing = reason(&rig, Step::Exec(exec(&["worker1"], &["missing"]))).await;
-    assert_eq!(missing, "cannot start missing on one-worker-1: No such file or directory (os error 2)");
+    assert_eq!(
+        missing,
+        "cannot start missing on one-worker-1: No such file or directory (os error 2)"
+    );
     let nobody = reason(&rig, Step::Exec(exec(&["worker2"], &["true"]))).await;
-    assert_eq!(nobody, "\"worker2\" selects none of the nodes that are there");
+    assert_eq!(
+        nobody,
+        "\"worker2\" selects none of the nodes that are there"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn secrets_do_not_stand_in_what_commands_say() {
     let rig = Rig::new();
-    let plan = with(vec![task("time", pause(Duration::from_mins(2))), task("it", Step::Exec(exec(&["cp2"], &["show"])))]);
+    let plan = with(vec![
+        task("time", pause(Duration::from_mins(2))),
+        task("it", Step::Exec(exec(&["cp2"], &["show"]))),
+    ]);
     let learn = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
-        let document = rig.engine.file("one-control-plane-2", "/kind/kubeadm.conf").expect("it has joined");
+        let document = rig
+            .engine
+            .file("one-control-plane-2", "/kind/kubeadm.conf")
+            .expect("it has joined");
         let document = String::from_utf8(document).expect("text");
-        let token = document.lines().find_map(|line| line.trim().strip_prefix("tlsBootstrapToken: ")).expect("a token");
-        rig.nodes.program("one-control-plane-2", "show", &[&format!("--token {}", token.trim_matches('"'))], 0);
+        let token = document
+            .lines()
+            .find_map(|line| line.trim().strip_prefix("tlsBootstrapToken: "))
+            .expect("a token");
+        rig.nodes.program(
+            "one-control-plane-2",
+            "show",
+            &[&format!("--token {}", token.trim_matches('"'))],
+            0,
+        );
     };
     let stop = Stop::new();
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), learn);
@@ -225,27 +417,45 @@ async fn kubeadm_gets_the_documents_of_a_workflow() {
     plan.cluster.kubeadm = Some("kind: JoinConfiguration\ndryRun: true".into());
     let look = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
-        String::from_utf8(rig.engine.file("one-control-plane-2", "/kind/kubeadm.conf").expect("it has joined")).expect("text")
+        String::from_utf8(
+            rig.engine
+                .file("one-control-plane-2", "/kind/kubeadm.conf")
+                .expect("it has joined"),
+        )
+        .expect("text")
     };
     let stop = Stop::new();
     let (_, document) = tokio::join!(rig.run(&plan, "r1", &stop), look);
-    assert!(document.contains("\ndryRun: true\n") && document.contains("\ndiscovery:\n"), "{document}");
+    assert!(
+        document.contains("\ndryRun: true\n") && document.contains("\ndiscovery:\n"),
+        "{document}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn who_leads_is_asked_when_the_step_begins() {
     let rig = Rig::new();
     for n in 1..=3 {
-        rig.nodes.program(&format!("one-control-plane-{n}"), "role", &["here"], 0);
+        rig.nodes
+            .program(&format!("one-control-plane-{n}"), "role", &["here"], 0);
     }
     let tasks = vec![
         task("leader", Step::Exec(exec(&["leader"], &["role"]))),
         task("followers", Step::Exec(exec(&["followers"], &["role"]))),
-        task("learner", Step::Exec(Exec { allow_empty: true, ..exec(&["learner"], &["role"]) })),
+        task(
+            "learner",
+            Step::Exec(Exec {
+                allow_empty: true,
+                ..exec(&["learner"], &["role"])
+            }),
+        ),
     ];
     let ran = ran(&rig, tasks).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
-    assert_eq!(ran.output(), [1, 2, 3].map(|n| format!("one-control-plane-{n}: here")));
+    assert_eq!(
+        ran.output(),
+        [1, 2, 3].map(|n| format!("one-control-plane-{n}: here"))
+    );
     let none = reason(&rig, Step::Exec(exec(&["learner"], &["role"]))).await;
     assert_eq!(none, "\"learner\" selects none of the nodes that are there");
     rig.nodes.no_leader();
@@ -258,8 +468,21 @@ async fn a_limit_and_a_stop_end_a_command_in_its_node() {
     let rig = Rig::new();
     let endless = || task("it", Step::Exec(exec(&["cp2"], &["endless"])));
     let limit = Duration::from_secs(20);
-    let limited = ran(&rig, vec![Task { timeout: Span(limit), ..endless() }]).await;
-    assert_eq!((limited.outcome("it"), rig.nodes.cancelled()), (Outcome::TimedOut { limit }, vec!["one-control-plane-2".to_owned()]));
+    let limited = ran(
+        &rig,
+        vec![Task {
+            timeout: Span(limit),
+            ..endless()
+        }],
+    )
+    .await;
+    assert_eq!(
+        (limited.outcome("it"), rig.nodes.cancelled()),
+        (
+            Outcome::TimedOut { limit },
+            vec!["one-control-plane-2".to_owned()]
+        )
+    );
     let stop = Stop::new();
     let plan = with(vec![endless()]);
     let signal = async {
@@ -267,7 +490,10 @@ async fn a_limit_and_a_stop_end_a_command_in_its_node() {
         stop.soft.cancel();
     };
     let (stopped, ()) = tokio::join!(rig.run(&plan, "r2", &stop), signal);
-    assert_eq!((stopped.outcome("it"), stopped.left), (Outcome::Stopped, vec![]));
+    assert_eq!(
+        (stopped.outcome("it"), stopped.left),
+        (Outcome::Stopped, vec![])
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -275,17 +501,49 @@ async fn files_go_in_and_out() {
     let dir = tempfile::tempdir().expect("a folder");
     let from = dir.path().join("from");
     std::fs::write(&from, "text").expect("written");
-    let copy_in =
-        |nodes: &[&str], from: &std::path::Path| copy(Location::Here(from.to_owned()), Location::Nodes(picks(nodes), "/etc/there".into()));
-    let out = |node: &str, from: &str| copy(Location::Nodes(picks(&[node]), from.into()), Location::Here(dir.path().join("to")));
+    let copy_in = |nodes: &[&str], from: &std::path::Path| {
+        copy(
+            Location::Here(from.to_owned()),
+            Location::Nodes(picks(nodes), "/etc/there".into()),
+        )
+    };
+    let out = |node: &str, from: &str| {
+        copy(
+            Location::Nodes(picks(&[node]), from.into()),
+            Location::Here(dir.path().join("to")),
+        )
+    };
     let rig = Rig::new();
-    let ran = ran(&rig, vec![task("in", copy_in(&["workers", "cp2"], &from)), task("out", out("cp1", "/kind/version"))]).await;
+    let ran = ran(
+        &rig,
+        vec![
+            task("in", copy_in(&["workers", "cp2"], &from)),
+            task("out", out("cp1", "/kind/version")),
+        ],
+    )
+    .await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
-    assert_eq!(std::fs::read_to_string(dir.path().join("to")).expect("copied"), "v1.36.3\n");
-    let staged = |rig: &Rig| rig.engine.calls().iter().filter(|call| call.op == "write files" && call.target == "one-worker-1").count();
-    assert_eq!(staged(&rig), 3 + 1, "the node's own files, discovery and document, then the copy");
+    assert_eq!(
+        std::fs::read_to_string(dir.path().join("to")).expect("copied"),
+        "v1.36.3\n"
+    );
+    let staged = |rig: &Rig| {
+        rig.engine
+            .calls()
+            .iter()
+            .filter(|call| call.op == "write files" && call.target == "one-worker-1")
+            .count()
+    };
+    assert_eq!(
+        staged(&rig),
+        3 + 1,
+        "the node's own files, discovery and document, then the copy"
+    );
 
-    let over = copy(Location::Nodes(picks(&["cp1"]), "/kind/version".into()), Location::Nodes(picks(&["cp2", "workers"]), "/etc/".into()));
+    let over = copy(
+        Location::Nodes(picks(&["cp1"]), "/kind/version".into()),
+        Location::Nodes(picks(&["cp2", "workers"]), "/etc/".into()),
+    );
     let rig = Rig::new();
     let ran = self::ran(&rig, vec![task("over", over)]).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
@@ -297,37 +555,68 @@ async fn files_go_in_and_out() {
     let ran = self::ran(&Rig::new(), vec![task("in", copy_in(&["cp1"], &folder))]).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
     let warned = |e: &Event| matches!(e, Event::Warning { text } if text.ends_with("skipped folder/socket: neither a file nor a folder"));
-    assert!(ran.events.iter().any(warned), "a copy without all is no secret");
+    assert!(
+        ran.events.iter().any(warned),
+        "a copy without all is no secret"
+    );
     let socket = reason(&rig, copy_in(&["cp1"], &folder.join("socket"))).await;
-    assert!(socket.ends_with("/socket: neither a file nor a folder"), "{socket}");
+    assert!(
+        socket.ends_with("/socket: neither a file nor a folder"),
+        "{socket}"
+    );
 
     let missing = reason(&rig, copy_in(&["cp1"], &dir.path().join("missing"))).await;
     assert!(
-        missing.starts_with("cannot copy ") && missing.contains("to one-control-plane-1:/etc/there: ") && missing.contains("No such file"),
+        missing.starts_with("cannot copy ")
+            && missing.contains("to one-control-plane-1:/etc/there: ")
+            && missing.contains("No such file"),
         "{missing}"
     );
     let missing = reason(&rig, out("cp1", "/no/such")).await;
-    assert!(missing.contains("Could not find the file /no/such"), "{missing}");
+    assert!(
+        missing.contains("Could not find the file /no/such"),
+        "{missing}"
+    );
     let many = reason(&rig, out("control-planes", "/kind/version")).await;
-    assert!(many.starts_with("\"control-planes\" selects one-control-plane-1, one-control-plane-2, "), "{many}");
+    assert!(
+        many.starts_with("\"control-planes\" selects one-control-plane-1, one-control-plane-2, "),
+        "{many}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn waits_end_when_all_are_so_and_say_what_they_saw_when_not() {
     let rig = Rig::new();
     let states = [State::Running, State::ApiServer, State::Voter, State::Ready];
-    let mut tasks: Vec<_> = states.into_iter().map(|state| task(state.as_str(), Step::Wait(wait(state)))).collect();
+    let mut tasks: Vec<_> = states
+        .into_iter()
+        .map(|state| task(state.as_str(), Step::Wait(wait(state))))
+        .collect();
     tasks.push(task("time", pause(Duration::from_secs(90))));
     let ran = ran(&rig, tasks).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
     let took = ran.events.iter().find_map(|e| {
-        let Event::TaskFinished { name, took, .. } = e else { return None };
+        let Event::TaskFinished { name, took, .. } = e else {
+            return None;
+        };
         (name == "time").then_some(*took)
     });
-    assert!(took.is_some_and(|took| took >= Duration::from_secs(90) && took < Duration::from_secs(91)), "{took:?}");
+    assert!(
+        took.is_some_and(|took| took >= Duration::from_secs(90) && took < Duration::from_secs(91)),
+        "{took:?}"
+    );
 
-    let mut plan = with(vec![task("it", Step::Wait(Wait { within: Some(Span(Duration::from_secs(5))), ..wait(State::Voter) }))]);
-    plan.tasks[1].step = Step::Join(Join { nodes: Some(picks(&["cp2"])), ..Default::default() });
+    let mut plan = with(vec![task(
+        "it",
+        Step::Wait(Wait {
+            within: Some(Span(Duration::from_secs(5))),
+            ..wait(State::Voter)
+        }),
+    )]);
+    plan.tasks[1].step = Step::Join(Join {
+        nodes: Some(picks(&["cp2"])),
+        ..Default::default()
+    });
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
     assert_eq!(
         ran.reason(),
@@ -339,25 +628,55 @@ async fn waits_end_when_all_are_so_and_say_what_they_saw_when_not() {
 async fn a_wait_without_a_limit_of_its_own_ends_with_the_task_and_says_what_it_saw() {
     let rig = Rig::new();
     let mut plan = with(vec![task("it", Step::Wait(wait(State::Ready)))]);
-    plan.tasks[1].step = Step::Join(Join { nodes: Some(picks(&["cp2"])), ..Default::default() });
+    plan.tasks[1].step = Step::Join(Join {
+        nodes: Some(picks(&["cp2"])),
+        ..Default::default()
+    });
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
-    assert!(ran.reason().starts_with("4 ready: not within 5m; ") && ran.reason().contains("one-worker-1: not Ready"), "{}", ran.reason());
+    assert!(
+        ran.reason().starts_with("4 ready: not within 5m; ")
+            && ran.reason().contains("one-worker-1: not Ready"),
+        "{}",
+        ran.reason()
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn versions_decide_what_is_run_and_judged() {
     let rig = Rig::new();
-    let when = |kubernetes: &str| Some(When { kubernetes: Some(kubernetes.parse().expect("a demand")), etcd: None });
+    let when = |kubernetes: &str| {
+        Some(When {
+            kubernetes: Some(kubernetes.parse().expect("a demand")),
+            etcd: None,
+        })
+    };
     let mut wrong = voters(9);
     wrong.members.as_mut().expect("there").when = when("<1.30");
     let tasks = vec![
-        Task { when: when("<1.36"), ..task("old", Step::Exec(exec(&["cp1"], &["missing"]))) },
-        Task { when: when(">=1.36"), expect: wrong, ..task("new", Step::Expect) },
+        Task {
+            when: when("<1.36"),
+            ..task("old", Step::Exec(exec(&["cp1"], &["missing"])))
+        },
+        Task {
+            when: when(">=1.36"),
+            expect: wrong,
+            ..task("new", Step::Expect)
+        },
     ];
     let ran = ran(&rig, tasks).await;
-    assert_eq!(ran.outcome("old"), Outcome::Skipped { reason: "kubernetes <1.36 is wanted, this is v1.36.3".into() });
+    assert_eq!(
+        ran.outcome("old"),
+        Outcome::Skipped {
+            reason: "kubernetes <1.36 is wanted, this is v1.36.3".into()
+        }
+    );
     assert_eq!(ran.outcome("new"), Outcome::Passed);
-    assert!(ran.told().contains("members is not judged: kubernetes <1.30 is wanted, this is v1.36.3"), "{}", ran.told());
+    assert!(
+        ran.told()
+            .contains("members is not judged: kubernetes <1.30 is wanted, this is v1.36.3"),
+        "{}",
+        ran.told()
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -365,9 +684,23 @@ async fn logs_go_where_they_are_wanted() {
     let rig = Rig::new();
     let dir = tempfile::tempdir().expect("a folder");
     let to = dir.path().display();
-    let ran = ran(&rig, vec![task("it", Step::Export(Export { to: Some(dir.path().to_owned()) }))]).await;
+    let ran = ran(
+        &rig,
+        vec![task(
+            "it",
+            Step::Export(Export {
+                to: Some(dir.path().to_owned()),
+            }),
+        )],
+    )
+    .await;
     assert_eq!(ran.outcome("it"), Outcome::Passed);
-    assert!(ran.told().contains(&format!("logs of the nodes are in {to}")), "{}", ran.told());
+    assert!(
+        ran.told()
+            .contains(&format!("logs of the nodes are in {to}")),
+        "{}",
+        ran.told()
+    );
     assert!(dir.path().join("one-worker-1/kubelet.log").exists());
 }
 
@@ -375,11 +708,22 @@ async fn logs_go_where_they_are_wanted() {
 async fn what_is_restarted_runs_again_and_is_watched_again() {
     for how in [Ending::Stop, Ending::Kill] {
         let rig = Rig::new();
-        let mut tasks: Vec<_> =
-            [Part::Node, Part::Kubelet, Part::Etcd, Part::KubeApiserver, Part::KubeControllerManager, Part::KubeScheduler]
-                .into_iter()
-                .map(|what| task(what.as_str(), Step::Restart(restart(&["cp2", "cp3"], what, how))))
-                .collect();
+        let mut tasks: Vec<_> = [
+            Part::Node,
+            Part::Kubelet,
+            Part::Etcd,
+            Part::KubeApiserver,
+            Part::KubeControllerManager,
+            Part::KubeScheduler,
+        ]
+        .into_iter()
+        .map(|what| {
+            task(
+                what.as_str(),
+                Step::Restart(restart(&["cp2", "cp3"], what, how)),
+            )
+        })
+        .collect();
         tasks.push(task("running", Step::Wait(wait(State::Running))));
         let ran = ran(&rig, tasks).await;
         assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
@@ -390,14 +734,26 @@ async fn what_is_restarted_runs_again_and_is_watched_again() {
             "etcd of one-control-plane-2",
             "kube-apiserver of one-control-plane-2",
         ] {
-            assert!(ran.told().contains(&format!("{what} is running again ")), "{what}: {}", ran.told());
+            assert!(
+                ran.told().contains(&format!("{what} is running again ")),
+                "{what}: {}",
+                ran.told()
+            );
         }
-        let restarted = ran.events.iter().position(|e| matches!(e, Event::TaskFinished { name, .. } if name == "node")).expect("told");
-        let seen_again = |e: &Event| matches!(e, Event::Etcd { node, .. } if node == "one-control-plane-3");
+        let restarted = ran
+            .events
+            .iter()
+            .position(|e| matches!(e, Event::TaskFinished { name, .. } if name == "node"))
+            .expect("told");
+        let seen_again =
+            |e: &Event| matches!(e, Event::Etcd { node, .. } if node == "one-control-plane-3");
         let before =
             ran.events.iter().rposition(|e| matches!(e, Event::Warning { text } if text.contains("one-control-plane-3 is not watched")));
         let again = ran.events.iter().rposition(seen_again);
-        assert!(before.is_some() && before < again && before < Some(restarted), "{before:?} {again:?} {restarted}");
+        assert!(
+            before.is_some() && before < again && before < Some(restarted),
+            "{before:?} {again:?} {restarted}"
+        );
     }
 }
 
@@ -405,16 +761,33 @@ async fn what_is_restarted_runs_again_and_is_watched_again() {
 async fn what_does_not_come_back_is_named() {
     let rig = Rig::new();
     rig.nodes.stays_down("one-control-plane-2", "etcd");
-    let etcd = Task { timeout: Span(Duration::from_mins(10)), ..task("it", Step::Restart(restart(&["cp2"], Part::Etcd, Ending::Kill))) };
+    let etcd = Task {
+        timeout: Span(Duration::from_mins(10)),
+        ..task(
+            "it",
+            Step::Restart(restart(&["cp2"], Part::Etcd, Ending::Kill)),
+        )
+    };
     let down = ran(&rig, vec![etcd]).await;
     assert!(
-        down.reason().starts_with("etcd of one-control-plane-2: not within 6m") && down.reason().ends_with("last seen: it is down"),
+        down.reason()
+            .starts_with("etcd of one-control-plane-2: not within 6m")
+            && down.reason().ends_with("last seen: it is down"),
         "{}",
         down.reason()
     );
-    let when = Which::Next { op: "start container", target: "one-control-plane-3".into(), times: usize::MAX };
-    let plan =
-        with(vec![task("time", pause(Duration::from_mins(2))), task("it", Step::Restart(restart(&["all"], Part::Node, Ending::Kill)))]);
+    let when = Which::Next {
+        op: "start container",
+        target: "one-control-plane-3".into(),
+        times: usize::MAX,
+    };
+    let plan = with(vec![
+        task("time", pause(Duration::from_mins(2))),
+        task(
+            "it",
+            Step::Restart(restart(&["all"], Part::Node, Ending::Kill)),
+        ),
+    ]);
     let rig = Rig::new();
     let stop = Stop::new();
     let refuse = async {
@@ -424,8 +797,9 @@ async fn what_does_not_come_back_is_named() {
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), refuse);
     let reason = ran.reason();
     assert!(
-        reason.contains("restart failed on 1 of 4 nodes\n  cannot start container one-control-plane-3")
-            && reason.ends_with("\n  not tried: one-worker-1"),
+        reason.contains(
+            "restart failed on 1 of 4 nodes\n  cannot start container one-control-plane-3"
+        ) && reason.ends_with("\n  not tried: one-worker-1"),
         "{reason}"
     );
     assert_eq!(ran.left, [""; 0]);
@@ -436,17 +810,38 @@ async fn every_call_of_these_steps_fails_once_and_leaves_nothing() {
     let dir = tempfile::tempdir().expect("a folder");
     let tasks = || {
         vec![
-            task("in", copy(Location::Here("Cargo.toml".into()), Location::Nodes(picks(&["cp2"]), "/etc/x".into()))),
-            task("out", copy(Location::Nodes(picks(&["cp1"]), "/kind/version".into()), Location::Here(dir.path().join("x")))),
-            task("restart", Step::Restart(restart(&["cp2"], Part::Node, Ending::Stop))),
+            task(
+                "in",
+                copy(
+                    Location::Here("Cargo.toml".into()),
+                    Location::Nodes(picks(&["cp2"]), "/etc/x".into()),
+                ),
+            ),
+            task(
+                "out",
+                copy(
+                    Location::Nodes(picks(&["cp1"]), "/kind/version".into()),
+                    Location::Here(dir.path().join("x")),
+                ),
+            ),
+            task(
+                "restart",
+                Step::Restart(restart(&["cp2"], Part::Node, Ending::Stop)),
+            ),
             task("wait", Step::Wait(wait(State::Running))),
         ]
     };
     let rig = Rig::new();
     rig.run(&with_size(2, 0, tasks()), "r1", &Stop::new()).await;
     let calls = rig.engine.calls();
-    let begin = calls.iter().rposition(|call| call.op == "write files" && call.target == "one-control-plane-2").expect("the copy");
-    let end = calls.iter().rposition(|call| call.op == "inspect container").expect("the wait");
+    let begin = calls
+        .iter()
+        .rposition(|call| call.op == "write files" && call.target == "one-control-plane-2")
+        .expect("the copy");
+    let end = calls
+        .iter()
+        .rposition(|call| call.op == "inspect container")
+        .expect("the wait");
     assert!(end - begin >= 6, "{:?}", &calls[begin..=end]);
     for (nth, call) in calls.iter().enumerate().take(end + 1).skip(begin) {
         for way in [Way::Refuse(Fault::Other), Way::Hang] {
@@ -464,5 +859,8 @@ async fn every_call_of_these_steps_fails_once_and_leaves_nothing() {
     let rig = Rig::new();
     rig.nodes.script("one-control-plane-2", Script::Hangs);
     rig.engine.ring(begin + 1, stop.soft.clone());
-    assert_eq!(rig.run(&with_size(2, 0, tasks()), "r1", &stop).await.left, [""; 0]);
+    assert_eq!(
+        rig.run(&with_size(2, 0, tasks()), "r1", &stop).await.left,
+        [""; 0]
+    );
 }

@@ -13,7 +13,8 @@ use crate::wanted_failures::FULL;
 /// The number of calls of an undisturbed run.
 async fn calls() -> usize {
     let rig = Rig::new();
-    rig.run(&workflow("one", "parallel"), "r1", &Stop::new()).await;
+    rig.run(&workflow("one", "parallel"), "r1", &Stop::new())
+        .await;
     rig.engine.calls().len()
 }
 
@@ -26,7 +27,11 @@ async fn a_soft_stop_at_every_call_leaves_nothing() {
         let ran = rig.run(&workflow("one", "parallel"), "r1", &stop).await;
         let what = format!("stop at call {nth}: {:?}", ran.outcomes());
         assert_eq!(ran.left, [""; 0], "{what}");
-        assert_eq!((ran.result.failed.as_deref(), ran.result.left), (None, false), "{what}");
+        assert_eq!(
+            (ran.result.failed.as_deref(), ran.result.left),
+            (None, false),
+            "{what}"
+        );
         assert!(ran.result.stopped, "it shows nothing: {what}");
         assert!(ran.took < Duration::from_secs(30), "{what}: {:?}", ran.took);
         let outcomes = ran.outcomes();
@@ -48,9 +53,17 @@ async fn stopped_after(time: Duration, rig: &Rig, plan: &Plan) -> Ran {
 
 /// Asserts that a run counts as stopped, and that no task or verdict has failed.
 fn assert_only_stopped(ran: &Ran, what: &str) {
-    assert_eq!((ran.result.stopped, ran.result.failed.as_deref()), (true, None), "{what}: {:?}", ran.outcomes());
+    assert_eq!(
+        (ran.result.stopped, ran.result.failed.as_deref()),
+        (true, None),
+        "{what}: {:?}",
+        ran.outcomes()
+    );
     for event in &ran.events {
-        assert!(!matches!(event, Event::Judged { judgement, .. } if judgement.verdict == Verdict::Fail), "{what}: {event:?}");
+        assert!(
+            !matches!(event, Event::Judged { judgement, .. } if judgement.verdict == Verdict::Fail),
+            "{what}: {event:?}"
+        );
     }
 }
 
@@ -60,22 +73,41 @@ async fn a_stop_while_an_expectation_waits_is_not_a_failure() {
     for (error, head, expect) in [
         (None, "", "{nodes: {ready: 9}}"),
         (None, "", "{members: {voters: 9}}"),
-        (Some(FULL), "", "{joins: {cp2: {fails: too many}}, nodes: {ready: 9}}"),
+        (
+            Some(FULL),
+            "",
+            "{joins: {cp2: {fails: too many}}, nodes: {ready: 9}}",
+        ),
         (Some(FULL), known, "{nodes: {ready: 9}}"),
     ] {
-        let tasks = format!("[{{name: init, init: {{}}}}, {{name: join, join: {{}}, expect: {expect}}}]");
-        let plan = plan(&format!("{{version: 2, cluster: {{name: one, controlPlanes: 2}}, {head} tasks: {tasks}}}"));
+        let tasks =
+            format!("[{{name: init, init: {{}}}}, {{name: join, join: {{}}, expect: {expect}}}]");
+        let plan = plan(&format!(
+            "{{version: 2, cluster: {{name: one, controlPlanes: 2}}, {head} tasks: {tasks}}}"
+        ));
         let rig = || {
             let rig = Rig::new();
             if let Some(error) = error {
-                rig.nodes.script("one-control-plane-2", Script::Fails(error));
+                rig.nodes
+                    .script("one-control-plane-2", Script::Fails(error));
             }
             rig
         };
         let whole = rig().run(&plan, "r1", &Stop::new()).await.took;
         let ran = stopped_after(whole.saturating_sub(Duration::from_secs(2)), &rig(), &plan).await;
-        let step_ended = |event: &Event| matches!(event, Event::Evidence { index: 2, evidence: Evidence::Step { .. } });
-        assert!(ran.events.iter().any(step_ended), "{expect}: the signal must come after the step");
+        let step_ended = |event: &Event| {
+            matches!(
+                event,
+                Event::Evidence {
+                    index: 2,
+                    evidence: Evidence::Step { .. }
+                }
+            )
+        };
+        assert!(
+            ran.events.iter().any(step_ended),
+            "{expect}: the signal must come after the step"
+        );
         assert_only_stopped(&ran, expect);
         assert_eq!(ran.outcome("join"), Outcome::Stopped, "{expect}");
     }
@@ -95,7 +127,10 @@ async fn a_stop_at_every_call_fails_no_fault() {
     for nth in 1..=rig.engine.calls().len() {
         let (rig, stop) = (Rig::new(), Stop::new());
         rig.engine.ring(nth, stop.soft.clone());
-        assert_only_stopped(&rig.run(&plan, "r1", &stop).await, &format!("stop at call {nth}"));
+        assert_only_stopped(
+            &rig.run(&plan, "r1", &stop).await,
+            &format!("stop at call {nth}"),
+        );
     }
 }
 
@@ -104,17 +139,28 @@ async fn a_stop_does_not_hide_a_failure_that_let_other_tasks_continue() {
     let wait = "{name: wait, timeout: 9m, wait: {time: 8m}}";
     for (tasks, failed) in [
         (
-            format!("{{name: both, group: {{keepGoing: true, tasks: [{{name: nine, expect: {{members: {{voters: 9}}}}}}, {wait}]}}}}"),
+            format!(
+                "{{name: both, group: {{keepGoing: true, tasks: [{{name: nine, expect: {{members: {{voters: 9}}}}}}, {wait}]}}}}"
+            ),
             "both",
         ),
-        (format!("{{name: fill, exec: {{nodes: first, command: [fill-up]}}}}, {wait}"), "no-alarm"),
+        (
+            format!("{{name: fill, exec: {{nodes: first, command: [fill-up]}}}}, {wait}"),
+            "no-alarm",
+        ),
     ] {
-        let head = "version: 2, cluster: {name: one, controlPlanes: 1}, invariants: {failFast: false}";
-        let plan = plan(&format!("{{{head}, tasks: [{{name: init, init: {{}}}}, {tasks}]}}"));
+        let head =
+            "version: 2, cluster: {name: one, controlPlanes: 1}, invariants: {failFast: false}";
+        let plan = plan(&format!(
+            "{{{head}, tasks: [{{name: init, init: {{}}}}, {tasks}]}}"
+        ));
         let rig = Rig::new();
         let ran = stopped_after(Duration::from_mins(2), &rig, &plan).await;
         assert_eq!(ran.outcome("wait"), Outcome::Stopped);
-        assert_eq!((ran.result.failed.as_deref(), ran.result.stopped), (Some(failed), false));
+        assert_eq!(
+            (ran.result.failed.as_deref(), ran.result.stopped),
+            (Some(failed), false)
+        );
     }
 }
 
@@ -122,7 +168,10 @@ async fn a_stop_does_not_hide_a_failure_that_let_other_tasks_continue() {
 async fn a_stop_after_a_failure_does_not_hide_it() {
     let run = async |nth: usize| {
         let (rig, stop) = (Rig::new(), Stop::new());
-        rig.nodes.script("one-control-plane-2", Script::Fails("error execution phase etcd: no"));
+        rig.nodes.script(
+            "one-control-plane-2",
+            Script::Fails("error execution phase etcd: no"),
+        );
         rig.engine.ring(nth, stop.soft.clone());
         let ran = rig.run(&workflow("one", "parallel"), "r1", &stop).await;
         (ran.result, rig.engine.calls().len())
@@ -131,7 +180,11 @@ async fn a_stop_after_a_failure_does_not_hide_it() {
     let mut failed = 0;
     for nth in 1..=all {
         let (result, _) = run(nth).await;
-        assert_eq!(result.stopped, result.failed.is_none(), "stop at call {nth}: {result:?}");
+        assert_eq!(
+            result.stopped,
+            result.failed.is_none(),
+            "stop at call {nth}: {result:?}"
+        );
         failed += usize::from(!result.stopped);
     }
     assert!((1..all).contains(&failed), "{failed} of {all}");
@@ -144,11 +197,20 @@ async fn a_hard_stop_at_every_call_ends_at_once_and_names_what_is_left() {
         let stop = Stop::new();
         rig.engine.ring(nth, stop.hard.clone());
         let ran = rig.run(&workflow("one", "parallel"), "r1", &stop).await;
-        let what = format!("hard stop at call {nth}: {:?} {:?}", ran.outcomes(), ran.told_left());
+        let what = format!(
+            "hard stop at call {nth}: {:?} {:?}",
+            ran.outcomes(),
+            ran.told_left()
+        );
         assert!(ran.took < Duration::from_secs(5), "{what}: {:?}", ran.took);
         assert_eq!(ran.result.left, !ran.left.is_empty(), "{what}");
         for left in &ran.left {
-            assert!(ran.told_left().iter().any(|told| told.starts_with(left.as_str())), "{left} is not told: {what}");
+            assert!(
+                ran.told_left()
+                    .iter()
+                    .any(|told| told.starts_with(left.as_str())),
+                "{left} is not told: {what}"
+            );
         }
     }
 }
@@ -158,10 +220,24 @@ async fn a_hard_stop_does_not_wait_for_an_engine_that_hangs() {
     let rig = Rig::new();
     let stop = Stop::new();
     let first = "one-control-plane-1".to_owned();
-    rig.engine.disturb(When::Next { op: "start container", target: first, times: usize::MAX }, Way::Hang);
+    rig.engine.disturb(
+        When::Next {
+            op: "start container",
+            target: first,
+            times: usize::MAX,
+        },
+        Way::Hang,
+    );
     let late = async {
         tokio::time::sleep(Duration::from_secs(10)).await;
-        rig.engine.disturb(When::Next { op: "list containers", target: String::new(), times: usize::MAX }, Way::Hang);
+        rig.engine.disturb(
+            When::Next {
+                op: "list containers",
+                target: String::new(),
+                times: usize::MAX,
+            },
+            Way::Hang,
+        );
         stop.soft.cancel();
         tokio::time::sleep(Duration::from_secs(1)).await;
         stop.hard.cancel();
@@ -171,7 +247,10 @@ async fn a_hard_stop_does_not_wait_for_an_engine_that_hangs() {
     assert!(ran.took < Duration::from_secs(20), "{:?}", ran.took);
     assert!(ran.result.left);
     let told = ran.told_left().join("\n");
-    assert!(told.contains("io.joinder.run=r1"), "how to find what could not even be listed: {told}");
+    assert!(
+        told.contains("io.joinder.run=r1"),
+        "how to find what could not even be listed: {told}"
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -189,7 +268,14 @@ async fn a_stop_ends_a_boot_whose_agent_never_answers() {
 async fn a_stop_does_not_wait_for_a_call_that_hangs_and_removes_what_it_makes_later() {
     let rig = Rig::new();
     let target = "one-control-plane-2".to_owned();
-    rig.engine.disturb(When::Next { op: "create container", target, times: 1 }, Way::Late(Duration::from_secs(25)));
+    rig.engine.disturb(
+        When::Next {
+            op: "create container",
+            target,
+            times: 1,
+        },
+        Way::Late(Duration::from_secs(25)),
+    );
     let plan = workflow("one", "parallel");
     let ran = stopped_after(Duration::from_secs(5), &rig, &plan).await;
     assert_eq!(ran.outcomes()[0], Outcome::Stopped);
@@ -199,10 +285,16 @@ async fn a_stop_does_not_wait_for_a_call_that_hangs_and_removes_what_it_makes_la
 
 #[tokio::test(start_paused = true)]
 async fn a_stop_does_not_wait_for_a_late_node() {
-    for join in ["{jitter: 9m, seed: 1}", "{order: serial, provision: {delay: 4m}}", "{provision: {delay: 9m, upFront: true}}"] {
+    for join in [
+        "{jitter: 9m, seed: 1}",
+        "{order: serial, provision: {delay: 4m}}",
+        "{provision: {delay: 9m, upFront: true}}",
+    ] {
         let rig = Rig::new();
         let tasks = format!("[{{name: init, init: {{}}}}, {{name: join, join: {join}}}]");
-        let plan = plan(&format!("{{version: 2, cluster: {{name: one, controlPlanes: 3}}, tasks: {tasks}}}"));
+        let plan = plan(&format!(
+            "{{version: 2, cluster: {{name: one, controlPlanes: 3}}, tasks: {tasks}}}"
+        ));
         let ran = stopped_after(Duration::from_secs(30), &rig, &plan).await;
         assert_eq!(ran.outcomes()[1], Outcome::Stopped);
         assert!(ran.took < Duration::from_secs(40), "{:?}", ran.took);
@@ -217,11 +309,23 @@ async fn a_stop_in_the_middle_of_kubeadm_ends_it_in_its_node() {
             rig.nodes.script(node, script.clone());
             let plan = workflow("one", "parallel");
             let ran = stopped_after(Duration::from_secs(30), &rig, &plan).await;
-            assert_eq!(ran.outcomes().iter().filter(|o| **o == Outcome::Stopped).count(), 1, "{:?}", ran.outcomes());
+            assert_eq!(
+                ran.outcomes()
+                    .iter()
+                    .filter(|o| **o == Outcome::Stopped)
+                    .count(),
+                1,
+                "{:?}",
+                ran.outcomes()
+            );
             assert_eq!(rig.nodes.cancelled(), [node]);
             assert_eq!(ran.left, [""; 0]);
             // what does not end when it is told to is given up on
-            assert!(ran.took < Duration::from_secs(55), "{node} {script:?}: {:?}", ran.took);
+            assert!(
+                ran.took < Duration::from_secs(55),
+                "{node} {script:?}: {:?}",
+                ran.took
+            );
         }
     }
 }

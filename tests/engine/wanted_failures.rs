@@ -5,7 +5,8 @@ use joinder::sys::stop::Stop;
 
 use crate::support::{Ran, Rig, Script, plan};
 
-pub(crate) const FULL: &str = "error execution phase etcd-join: etcdserver: too many learner members in cluster";
+pub(crate) const FULL: &str =
+    "error execution phase etcd-join: etcdserver: too many learner members in cluster";
 
 async fn run(joins: &str) -> Ran {
     let rig = Rig::new();
@@ -23,16 +24,37 @@ async fn run(joins: &str) -> Ran {
 #[tokio::test(start_paused = true)]
 async fn a_join_that_fails_as_it_should_does_not_end_the_run() {
     let ran = run("{cp3: {fails: too many learner}}").await;
-    assert_eq!((ran.result.failed.as_deref(), ran.result.inconclusive), (None, false), "{}", ran.told());
-    assert!(ran.outcomes()[2].passed(), "the task behind it has its turn: {:?}", ran.outcomes());
+    assert_eq!(
+        (ran.result.failed.as_deref(), ran.result.inconclusive),
+        (None, false),
+        "{}",
+        ran.told()
+    );
+    assert!(
+        ran.outcomes()[2].passed(),
+        "the task behind it has its turn: {:?}",
+        ran.outcomes()
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn another_error_another_node_or_no_word_of_it_counts() {
-    for joins in ["{cp3: {fails: unhealthy cluster}}", "{cp2: {fails: too many learner}}", "ok"] {
+    for joins in [
+        "{cp3: {fails: unhealthy cluster}}",
+        "{cp2: {fails: too many learner}}",
+        "ok",
+    ] {
         let ran = run(joins).await;
-        assert_eq!(ran.result.failed.as_deref(), Some("join"), "{joins}: {}", ran.told());
-        assert!(!ran.outcomes()[2].passed(), "{joins}: nothing ordinary comes behind it");
+        assert_eq!(
+            ran.result.failed.as_deref(),
+            Some("join"),
+            "{joins}: {}",
+            ran.told()
+        );
+        assert!(
+            !ran.outcomes()[2].passed(),
+            "{joins}: nothing ordinary comes behind it"
+        );
     }
 }
 
@@ -46,7 +68,12 @@ async fn what_the_oracle_cannot_predict_is_inconclusive() {
            {name: delete, force: true, delete: {}}]}",
     );
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
-    assert_eq!((ran.result.failed.as_deref(), ran.result.inconclusive), (None, true), "{}", ran.told());
+    assert_eq!(
+        (ran.result.failed.as_deref(), ran.result.inconclusive),
+        (None, true),
+        "{}",
+        ran.told()
+    );
 }
 
 #[tokio::test(start_paused = true)]
@@ -62,9 +89,14 @@ async fn of_a_node_that_another_join_has_left_its_files_in_nothing_is_predicted(
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
     assert!(ran.result.inconclusive, "{}", ran.told());
     let judged = |event: &Event| {
-        let Event::Judged { judgement, .. } = event else { return None };
+        let Event::Judged { judgement, .. } = event else {
+            return None;
+        };
         (judgement.name == "joins").then(|| judgement.saw.clone())
     };
     let saw = ran.events.iter().find_map(judged).expect("judged");
-    assert!(saw.contains("one-control-plane-2 was not reset after its last join"), "{saw}");
+    assert!(
+        saw.contains("one-control-plane-2 was not reset after its last join"),
+        "{saw}"
+    );
 }

@@ -6,7 +6,9 @@ use serde_json::Value;
 
 pub(crate) fn inspection<'a>(entries: &'a mut [Entry], wanted: &str) -> &'a mut Inspection {
     let found = entries.iter_mut().find_map(|entry| match &mut entry.event {
-        Event::Inspected { node, inspection, .. } if node == wanted => inspection.as_mut().ok(),
+        Event::Inspected {
+            node, inspection, ..
+        } if node == wanted => inspection.as_mut().ok(),
         _ => None,
     });
     found.expect("an inspection")
@@ -14,23 +16,40 @@ pub(crate) fn inspection<'a>(entries: &'a mut [Entry], wanted: &str) -> &'a mut 
 
 /// The file with this path below one of kubeadm's folders.
 pub(crate) fn file<'a>(node: &'a mut Inspection, name: &str) -> &'a mut File {
-    let paths = ["/var/lib", "/var/lib/kubelet", "/etc/kubernetes", "/etc/kubernetes/pki", "/etc/kubernetes/manifests"];
-    let path = paths.map(|folder| format!("{folder}/{name}")).into_iter().find(|path| node.files.contains_key(path));
-    node.files.get_mut(&path.unwrap_or_else(|| panic!("no {name}"))).expect("a file")
+    let paths = [
+        "/var/lib",
+        "/var/lib/kubelet",
+        "/etc/kubernetes",
+        "/etc/kubernetes/pki",
+        "/etc/kubernetes/manifests",
+    ];
+    let path = paths
+        .map(|folder| format!("{folder}/{name}"))
+        .into_iter()
+        .find(|path| node.files.contains_key(path));
+    node.files
+        .get_mut(&path.unwrap_or_else(|| panic!("no {name}")))
+        .expect("a file")
 }
 
 pub(crate) fn document<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Value {
-    let Content::Document(document) = &mut file(node, name).content else { panic!("{name} is no document") };
+    let Content::Document(document) = &mut file(node, name).content else {
+        panic!("{name} is no document")
+    };
     document
 }
 
 pub(crate) fn certificate<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Certificate {
-    let Content::Certificates(all) = &mut file(node, name).content else { panic!("{name} is no certificate") };
+    let Content::Certificates(all) = &mut file(node, name).content else {
+        panic!("{name} is no certificate")
+    };
     &mut all[0]
 }
 
 pub(crate) fn kubeconfig<'a>(node: &'a mut Inspection, name: &str) -> &'a mut Kubeconfig {
-    let Content::Kubeconfig(kubeconfig) = &mut file(node, name).content else { panic!("{name} is no kubeconfig") };
+    let Content::Kubeconfig(kubeconfig) = &mut file(node, name).content else {
+        panic!("{name} is no kubeconfig")
+    };
     kubeconfig
 }
 
@@ -42,7 +61,9 @@ pub(crate) fn container<'a>(node: &'a mut Inspection, pod: &str) -> &'a mut Valu
 /// Gives a static pod `--name=value` in the place of any earlier value; `--name` alone removes the flag.
 pub(crate) fn set_flag(node: &mut Inspection, pod: &str, flag: &str) {
     let name = flag.split('=').next();
-    let command = container(node, pod)["command"].as_array_mut().expect("a command");
+    let command = container(node, pod)["command"]
+        .as_array_mut()
+        .expect("a command");
     command.retain(|word| word.as_str().and_then(|word| word.split('=').next()) != name);
     command.extend(flag.contains('=').then(|| flag.into()));
 }

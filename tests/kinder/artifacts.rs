@@ -12,10 +12,19 @@ use nix::unistd::Pid;
 use super::support::{Ran, Rig};
 
 const PROGRAMS: [&str; 3] = ["kubeadm", "kubectl", "kubelet"];
-const IMAGES: [&str; 4] = ["kube-apiserver.tar", "kube-controller-manager.tar", "kube-proxy.tar", "kube-scheduler.tar"];
+const IMAGES: [&str; 4] = [
+    "kube-apiserver.tar",
+    "kube-controller-manager.tar",
+    "kube-proxy.tar",
+    "kube-scheduler.tar",
+];
 
 fn arch() -> &'static str {
-    if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" }
+    if cfg!(target_arch = "aarch64") {
+        "arm64"
+    } else {
+        "amd64"
+    }
 }
 
 impl Rig {
@@ -23,7 +32,10 @@ impl Rig {
     fn with_release(version: &str) -> Self {
         let rig = Self::new();
         for name in PROGRAMS.iter().chain(&IMAGES) {
-            rig.write(&format!("labels/release/{version}/bin/linux/{}/{name}", arch()), name);
+            rig.write(
+                &format!("labels/release/{version}/bin/linux/{}/{name}", arch()),
+                name,
+            );
         }
         fs::create_dir(rig.path("to")).expect("made");
         rig
@@ -38,11 +50,19 @@ impl Rig {
 fn a_label_leads_to_all_files_and_the_version_and_what_came_is_a_source_again() {
     let rig = Rig::with_release("v1.37.2");
     let ran = rig.get(&["release/stable", "to"]).ends(0);
-    assert!(ran.err.contains("labels/release/v1.37.2/bin/linux/") && ran.err.ends_with("in to\n"), "{}", ran.err);
+    assert!(
+        ran.err.contains("labels/release/v1.37.2/bin/linux/") && ran.err.ends_with("in to\n"),
+        "{}",
+        ran.err
+    );
     let mut all = [&PROGRAMS[..], &IMAGES, &["version"]].concat();
     all.sort_unstable();
     assert_eq!(rig.names("to"), all);
-    assert_eq!(rig.read("to/version"), "v1.37.2", "as kinder writes it, without a line feed");
+    assert_eq!(
+        rig.read("to/version"),
+        "v1.37.2",
+        "as kinder writes it, without a line feed"
+    );
     fs::create_dir(rig.path("again")).expect("made");
     for source in ["./to", &format!("file://{}", rig.path("to").display())] {
         rig.get(&[source, "again"]).ends(0);
@@ -52,29 +72,47 @@ fn a_label_leads_to_all_files_and_the_version_and_what_came_is_a_source_again() 
 
 #[test]
 fn one_flag_takes_some_files_without_the_version_and_two_are_refused() {
-    for (flag, want) in
-        [("--only-kubeadm", &["kubeadm"][..]), ("--only-kubelet", &["kubelet"]), ("--only-binaries", &PROGRAMS), ("--only-images", &IMAGES)]
-    {
+    for (flag, want) in [
+        ("--only-kubeadm", &["kubeadm"][..]),
+        ("--only-kubelet", &["kubelet"]),
+        ("--only-binaries", &PROGRAMS),
+        ("--only-images", &IMAGES),
+    ] {
         let rig = Rig::with_release("v1.37.2");
         rig.get(&["v1.37.2", "to", flag]).ends(0);
         assert_eq!(rig.names("to"), want, "{flag}");
     }
     let rig = Rig::with_release("v1.37.2");
-    assert!(rig.get(&["v1.37.2", "to", "--only-kubeadm", "--only-images"]).ends(2).err.contains("cannot be used with"));
+    assert!(
+        rig.get(&["v1.37.2", "to", "--only-kubeadm", "--only-images"])
+            .ends(2)
+            .err
+            .contains("cannot be used with")
+    );
     assert_eq!(rig.names("to"), [""; 0]);
 }
 
 #[test]
 fn artifacts_are_released_files_under_both_names() {
     let rig = Rig::with_release("v1.37.2");
-    for (verb, to) in [("artifacts", "to"), ("build-artifacts", "to/b"), ("release-artifacts", "to/c"), ("ci-artifacts", "to/d")] {
+    for (verb, to) in [
+        ("artifacts", "to"),
+        ("build-artifacts", "to/b"),
+        ("release-artifacts", "to/c"),
+        ("ci-artifacts", "to/d"),
+    ] {
         fs::create_dir_all(rig.path(to)).expect("made");
         // where it is called, when nobody says
-        rig.kinder_in(to, &["get", verb, "--only-kubeadm", "--loglevel=debug", "v1.37.2"]).ends(0);
+        rig.kinder_in(
+            to,
+            &["get", verb, "--only-kubeadm", "--loglevel=debug", "v1.37.2"],
+        )
+        .ends(0);
         assert!(rig.names(to).contains(&"kubeadm".to_owned()), "{verb}");
     }
     fs::create_dir_all(rig.path("to/e")).expect("made");
-    rig.joinder(&["get", "artifacts", "--only-kubeadm", "v1.37.2", "to/e"]).ends(0);
+    rig.joinder(&["get", "artifacts", "--only-kubeadm", "v1.37.2", "to/e"])
+        .ends(0);
     assert_eq!(rig.names("to/e"), ["kubeadm"]);
 }
 
@@ -98,7 +136,12 @@ fn what_is_wrong_with_a_source_is_told() {
     ] {
         let ran = rig.get(args);
         assert!(matches!(ran.code, Some(2 | 4)), "{args:?}: {}", ran.err);
-        let _ = write!(told, "$ get build-artifacts {}\n{}\n", args.join(" "), ran.err.replace(&dir, "…/").replace(arch(), "ARCH"));
+        let _ = write!(
+            told,
+            "$ get build-artifacts {}\n{}\n",
+            args.join(" "),
+            ran.err.replace(&dir, "…/").replace(arch(), "ARCH")
+        );
     }
     assert_eq!(rig.names("to"), [""; 0]);
     insta::assert_snapshot!("sources_that_are_none", told);
@@ -118,8 +161,15 @@ fn what_is_wrong_with_a_variants_flags_is_told_before_anything_is_made() {
         &["--with-everything"],
         &["more"],
     ] {
-        let ran = rig.joinder(&[&["build", "node-image-variant"], args].concat()).ends(2);
-        let _ = write!(told, "$ build node-image-variant {}\n{}\n", args.join(" "), ran.err);
+        let ran = rig
+            .joinder(&[&["build", "node-image-variant"], args].concat())
+            .ends(2);
+        let _ = write!(
+            told,
+            "$ build node-image-variant {}\n{}\n",
+            args.join(" "),
+            ran.err
+        );
     }
     insta::assert_snapshot!("flags_of_a_variant_that_are_none", told);
 }
@@ -145,9 +195,15 @@ fn a_variant_takes_all_flags_of_kinders_under_each_of_its_names() {
             "--with-path=a:/b,c:/d",
             "--loglevel=debug",
         ]);
-        assert!(ran.code == Some(1) && ran.err.contains("the container engine"), "{verb}: {}", ran.err);
+        assert!(
+            ran.code == Some(1) && ran.err.contains("the container engine"),
+            "{verb}: {}",
+            ran.err
+        );
     }
-    let ran = rig.kinder(&["build", "nv", "--with-kubeadm-additional-images"]).ends(1);
+    let ran = rig
+        .kinder(&["build", "nv", "--with-kubeadm-additional-images"])
+        .ends(1);
     assert!(ran.err.contains("the container engine"), "{}", ran.err);
 }
 
@@ -159,8 +215,9 @@ fn a_signal_in_a_download_leaves_nothing() {
     // no checksums, and the half of a program
     let server = std::thread::spawn(move || {
         let mut open = Vec::new();
-        for answer in
-            ["HTTP/1.1 404 no\r\ncontent-length: 0\r\n\r\n"; 2].iter().chain(&["HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf"])
+        for answer in ["HTTP/1.1 404 no\r\ncontent-length: 0\r\n\r\n"; 2]
+            .iter()
+            .chain(&["HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nhalf"])
         {
             let (mut stream, _) = listener.accept().expect("a question");
             let mut request = [0; 4096];
@@ -171,9 +228,17 @@ fn a_signal_in_a_download_leaves_nothing() {
         open
     });
     let mut command = rig.command(&["get", "build-artifacts", "--only-kubeadm", &url, "to"]);
-    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+    let child = command
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("it starts");
     let _open = server.join().expect("asked three times");
-    kill(Pid::from_raw(i32::try_from(child.id()).expect("an id")), Signal::SIGINT).expect("sent");
+    kill(
+        Pid::from_raw(i32::try_from(child.id()).expect("an id")),
+        Signal::SIGINT,
+    )
+    .expect("sent");
     Ran::of(child.wait_with_output().expect("it ends")).ends(130);
     assert_eq!(rig.names("to"), [""; 0]);
 }

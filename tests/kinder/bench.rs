@@ -22,7 +22,10 @@ fn rig(kinder: &str) -> Rig {
         "joinder",
         &format!("grep -h discovery: \"$2\" >>\"$CALLS\"; while [ $# -gt 0 ]; do [ \"$1\" = --artifacts ] && at=$2; shift; done; mkdir -p \"$at\"; cp {} \"$at\"", events.display()),
     );
-    rig.program("kinder", &format!("echo \"kinder $*\" >>\"$CALLS\"; {kinder}"));
+    rig.program(
+        "kinder",
+        &format!("echo \"kinder $*\" >>\"$CALLS\"; {kinder}"),
+    );
     rig.program("docker", "exit 1");
     rig
 }
@@ -68,10 +71,19 @@ fn kinder_is_measured_beside_joinder_on_the_same_image() {
         "- N=3, tool's CPU, kinder over joinder: ",
         "- The engine refuses --privileged",
     ] {
-        assert!(ran.out.contains(part), "{part} in\n{}\n{}", ran.out, ran.err);
+        assert!(
+            ran.out.contains(part),
+            "{part} in\n{}\n{}",
+            ran.out,
+            ran.err
+        );
     }
     let without = bench(&self::rig("exit 1"), &["1"]).ends(0).out;
-    assert!(without.contains("kinder was not measured: --kinder was not given.") && !without.contains("over kinder"), "{without}");
+    assert!(
+        without.contains("kinder was not measured: --kinder was not given.")
+            && !without.contains("over kinder"),
+        "{without}"
+    );
 }
 
 #[test]
@@ -82,8 +94,21 @@ fn a_kinder_that_fails_has_its_cluster_removed_and_no_figure() {
     let rig = rig("case \"$*\" in *kubeadm-init*) exit 1 ;; esac");
     let ran = bench(&rig, &["--kinder=bin/kinder", "1"]).ends(1);
     let calls = rig.read("calls");
-    assert!(!calls.contains("kubeadm-join") && calls.ends_with("kinder delete cluster --name=bench-3-1\n"), "{calls}");
-    assert!(ran.out.contains("| kinder | serial | 3 | 0 of 1 |") && !ran.out.contains("over kinder"), "{}", ran.out);
+    assert!(
+        !calls.contains("kubeadm-join")
+            && calls.ends_with("kinder delete cluster --name=bench-3-1\n"),
+        "{calls}"
+    );
+    assert!(
+        ran.out.contains("| kinder | serial | 3 | 0 of 1 |") && !ran.out.contains("over kinder"),
+        "{}",
+        ran.out
+    );
     assert!(ran.err.contains("some runs failed"), "{}", ran.err);
-    assert!(bench(&rig, &["--kinder", "none", "1"]).ends(1).err.contains("is no program"));
+    assert!(
+        bench(&rig, &["--kinder", "none", "1"])
+            .ends(1)
+            .err
+            .contains("is no program")
+    );
 }

@@ -18,11 +18,20 @@ fn there() -> BTreeSet<String> {
                 let text = fs::read_to_string(&path).expect("UTF-8");
                 names.extend(
                     text.lines()
-                        .filter_map(|line| line.trim().trim_start_matches("async ").strip_prefix("fn ")?.split('(').next())
+                        .filter_map(|line| {
+                            line.trim()
+                                .trim_start_matches("async ")
+                                .strip_prefix("fn ")?
+                                .split('(')
+                                .next()
+                        })
                         .map(str::to_owned),
                 );
             } else if path.starts_with(root.join("tests/bad/v1")) {
-                names.extend(path.file_stem().map(|name| name.to_string_lossy().into_owned()));
+                names.extend(
+                    path.file_stem()
+                        .map(|name| name.to_string_lossy().into_owned()),
+                );
             }
         }
     }
@@ -32,7 +41,10 @@ fn there() -> BTreeSet<String> {
 #[test]
 fn every_row_names_what_holds_it() {
     let there = there();
-    let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kinder/compatibility.md")).expect("there");
+    let text = fs::read_to_string(
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kinder/compatibility.md"),
+    )
+    .expect("there");
     let mut rows = 0;
     // other tables have other columns
     let mut is_one = false;
@@ -41,13 +53,25 @@ fn every_row_names_what_holds_it() {
         if !is_one || !line.starts_with("| ") || line.starts_with("| what |") {
             continue;
         }
-        let cells: Vec<String> = line.replace("\\|", "¦").split('|').map(|cell| cell.trim().to_owned()).collect();
-        let [_, what, kind, _, test, _] = &cells[..] else { panic!("{line}") };
-        assert!(["same", "fixed", "new", "not yet", "none"].contains(&kind.as_str()), "{what}: {kind:?}");
+        let cells: Vec<String> = line
+            .replace("\\|", "¦")
+            .split('|')
+            .map(|cell| cell.trim().to_owned())
+            .collect();
+        let [_, what, kind, _, test, _] = &cells[..] else {
+            panic!("{line}")
+        };
+        assert!(
+            ["same", "fixed", "new", "not yet", "none"].contains(&kind.as_str()),
+            "{what}: {kind:?}"
+        );
         if kind == "none" && test.is_empty() {
             continue;
         }
-        assert!(there.contains(test.trim_matches('`')), "{what}: there is no test {test}");
+        assert!(
+            there.contains(test.trim_matches('`')),
+            "{what}: there is no test {test}"
+        );
         rows += 1;
     }
     assert!(rows > 60, "{rows}");

@@ -22,10 +22,20 @@ fn each_action_takes_all_flags_before_and_behind_its_name() {
         --wait=5m0s -v 6 --patches= --ignore-preflight-errors=Swap --kubeadm-config-version=v1beta4 --kubeadm-feature-gate=A=true \
         --kubeadm-encryption-algorithm=ECDSA-P384 --loglevel=debug";
     for action in ACTIONS {
-        let words: Vec<&str> =
-            ["--loglevel=debug", "do", action].into_iter().chain(flags.split_whitespace().filter(|f| *f != "--loglevel=debug")).collect();
+        let words: Vec<&str> = ["--loglevel=debug", "do", action]
+            .into_iter()
+            .chain(
+                flags
+                    .split_whitespace()
+                    .filter(|f| *f != "--loglevel=debug"),
+            )
+            .collect();
         let ran = rig.kinder(&words).ends(1);
-        assert!(ran.err.contains("the container engine"), "{action}: {}", ran.err);
+        assert!(
+            ran.err.contains("the container engine"),
+            "{action}: {}",
+            ran.err
+        );
         assert_eq!(ran.out, "", "{action}");
     }
     let ran = rig.kinder(&["do", "manual-copy-certs"]).ends(1);
@@ -35,14 +45,17 @@ fn each_action_takes_all_flags_before_and_behind_its_name() {
 #[test]
 fn every_call_of_kinders_ci_is_understood() {
     let rig = Rig::new();
-    let ignored = "Swap,SystemVerification,FileContent--proc-sys-net-bridge-bridge-nf-call-iptables";
+    let ignored =
+        "Swap,SystemVerification,FileContent--proc-sys-net-bridge-bridge-nf-call-iptables";
     for call in [
         "create cluster --name=c --image=kindest/node:test --control-plane-nodes=3 --worker-nodes=2 --loglevel=debug",
         "create cluster --name=c --image=i --control-plane-nodes=3 --worker-nodes=2 --external-etcd --loglevel=debug",
         "do kubeadm-init --name=c --loglevel=debug --kubeadm-verbosity=6",
         "do kubeadm-init --name=c --copy-certs=auto --kubeadm-feature-gate=\"RootlessControlPlane=true\" --loglevel=debug --kubeadm-verbosity=6",
         "do kubeadm-init --name=c --copy-certs=auto --kubeadm-encryption-algorithm=ECDSA-P384 --kubeadm-verbosity=6",
-        &format!("do kubeadm-init --name=c --copy-certs=auto --kubeadm-verbosity=6 --ignore-preflight-errors={ignored},KubeletVersion"),
+        &format!(
+            "do kubeadm-init --name=c --copy-certs=auto --kubeadm-verbosity=6 --ignore-preflight-errors={ignored},KubeletVersion"
+        ),
         "do kubeadm-join --name=c --copy-certs=none --kubeadm-verbosity=6",
         "do kubeadm-join --name=c --only-node=c-worker-4 --discovery-mode=file-with-external-client-certificates --kubeadm-verbosity=6",
         "do kubeadm-upgrade --name=c --upgrade-version=v1.36.0 --kubeadm-verbosity=6",
@@ -60,18 +73,34 @@ fn every_call_of_kinders_ci_is_understood() {
     ] {
         let words: Vec<&str> = call.split(' ').collect();
         let ran = rig.kinder(&words).ends(1);
-        assert!(ran.err.contains("the container engine"), "{call}: {}", ran.err);
+        assert!(
+            ran.err.contains("the container engine"),
+            "{call}: {}",
+            ran.err
+        );
     }
 }
 
 #[test]
 fn what_an_action_does_not_read_is_warned_of() {
     let rig = Rig::new();
-    let ran = rig.kinder(&["do", "cluster-info", "--wait", "1m", "--use-phases"]).ends(1);
+    let ran = rig
+        .kinder(&["do", "cluster-info", "--wait", "1m", "--use-phases"])
+        .ends(1);
     for flag in ["--wait", "--use-phases"] {
-        assert!(ran.err.contains(&format!("warning: this action ignores {flag}\n")), "{}", ran.err);
+        assert!(
+            ran.err
+                .contains(&format!("warning: this action ignores {flag}\n")),
+            "{}",
+            ran.err
+        );
     }
-    assert!(!rig.kinder(&["do", "kubeadm-join", "--wait", "1m", "--use-phases"]).ends(1).err.contains("warning"));
+    assert!(
+        !rig.kinder(&["do", "kubeadm-join", "--wait", "1m", "--use-phases"])
+            .ends(1)
+            .err
+            .contains("warning")
+    );
 }
 
 #[test]
@@ -90,16 +119,39 @@ fn words_and_values_that_are_none_are_a_bad_command_line() {
         assert!(ran.err.contains(says), "{flag}: {}", ran.err);
     }
     rig.write("patch.yaml", "kind: Pod\n");
-    let ran = rig.joinder(&["do", "kubeadm-join", "--config-patch", "patch.yaml"]).ends(2);
-    assert!(ran.err.contains("Pod is not one of kubeadm's documents"), "{}", ran.err);
+    let ran = rig
+        .joinder(&["do", "kubeadm-join", "--config-patch", "patch.yaml"])
+        .ends(2);
+    assert!(
+        ran.err.contains("Pod is not one of kubeadm's documents"),
+        "{}",
+        ran.err
+    );
 }
 
 #[test]
 fn clusters_are_made_and_removed_with_kinders_and_kinds_flags() {
     let rig = Rig::new();
     for args in [
-        &["create", "cluster", "--external-etcd", "--external-load-balancer", "--volume", "/a:/b,/c:/d:ro", "--volume=/e:/f", "--retain"][..],
-        &["create", "cluster", "--name=x", "--image=i", "--control-plane-nodes=3", "--worker-nodes", "2"],
+        &[
+            "create",
+            "cluster",
+            "--external-etcd",
+            "--external-load-balancer",
+            "--volume",
+            "/a:/b,/c:/d:ro",
+            "--volume=/e:/f",
+            "--retain",
+        ][..],
+        &[
+            "create",
+            "cluster",
+            "--name=x",
+            "--image=i",
+            "--control-plane-nodes=3",
+            "--worker-nodes",
+            "2",
+        ],
         &["delete", "cluster", "-n", "x"],
         &["delete", "clusters", "a", "b"],
         &["delete", "clusters", "-A"],
@@ -109,9 +161,20 @@ fn clusters_are_made_and_removed_with_kinders_and_kinds_flags() {
         &["exec", "control-plane-1", "ls", "--name=x"],
     ] {
         let ran = rig.kinder(args).ends(1);
-        assert!(ran.err.contains("the container engine"), "{args:?}: {}", ran.err);
+        assert!(
+            ran.err.contains("the container engine"),
+            "{args:?}: {}",
+            ran.err
+        );
     }
-    let ran = rig.joinder(&["create", "cluster", "--external-etcd"]).ends(2);
+    let ran = rig
+        .joinder(&["create", "cluster", "--external-etcd"])
+        .ends(2);
     assert!(ran.err.contains("--nodes-only"), "{}", ran.err);
-    assert!(rig.joinder(&["delete", "clusters"]).ends(2).err.contains("required"));
+    assert!(
+        rig.joinder(&["delete", "clusters"])
+            .ends(2)
+            .err
+            .contains("required")
+    );
 }

@@ -20,8 +20,14 @@ fn the_regular_workflow_becomes_steps_with_its_comments() {
 #[test]
 fn what_no_step_can_do_keeps_all_commands_and_says_why() {
     let rig = Rig::with_fixtures();
-    let ran = rig.joinder(&["migrate", "skew-1.36-on-latest.yaml"]).ends(0);
-    assert!(ran.err.contains("has --ignore-preflight-errors"), "{}", ran.err);
+    let ran = rig
+        .joinder(&["migrate", "skew-1.36-on-latest.yaml"])
+        .ends(0);
+    assert!(
+        ran.err.contains("has --ignore-preflight-errors"),
+        "{}",
+        ran.err
+    );
     insta::assert_snapshot!("migrated_skew", migrated(&rig, "skew-1.36-on-latest.yaml"));
 }
 
@@ -38,9 +44,15 @@ fn values_that_version_2_reads_differently_keep_their_meaning() {
 #[test]
 fn a_file_of_version_2_is_left_as_it_is() {
     let rig = Rig::with("version: 2\ntasks: [{name: init, init: {}}]\n");
-    let ran = rig.joinder(&["migrate", "w.yaml", "-o", "new.yaml"]).ends(0);
+    let ran = rig
+        .joinder(&["migrate", "w.yaml", "-o", "new.yaml"])
+        .ends(0);
     assert_eq!(ran.out, "");
-    assert!(ran.err.contains("w.yaml is of version 2 already"), "{}", ran.err);
+    assert!(
+        ran.err.contains("w.yaml is of version 2 already"),
+        "{}",
+        ran.err
+    );
     assert!(!rig.names(".").contains(&"new.yaml".to_owned()));
 }
 
@@ -49,34 +61,70 @@ fn mistakes_are_reported_and_no_file_is_overwritten() {
     let rig = Rig::with("version: 1\ntasks: [{cmd: echo, nmae: x}]\n");
     let ran = rig.joinder(&["migrate", "w.yaml"]).ends(3);
     assert!(ran.err.contains("did you mean `name`?"), "{}", ran.err);
-    rig.write("w.yaml", "version: 1\nvars: &v {a: x}\nenv: {<<: *v}\ntasks: [{cmd: echo}]\n");
+    rig.write(
+        "w.yaml",
+        "version: 1\nvars: &v {a: x}\nenv: {<<: *v}\ntasks: [{cmd: echo}]\n",
+    );
     let ran = rig.joinder(&["migrate", "w.yaml"]).ends(3);
-    assert!(ran.err.contains("version 2 has no merge keys") && ran.err.contains("w.yaml:3:7"), "{}", ran.err);
+    assert!(
+        ran.err.contains("version 2 has no merge keys") && ran.err.contains("w.yaml:3:7"),
+        "{}",
+        ran.err
+    );
     rig.write("w.yaml", "version: 1\ntasks: [{cmd: echo}]\n");
     let ran = rig.joinder(&["migrate", "w.yaml", "-o", "w.yaml"]).ends(4);
     assert!(ran.err.contains("cannot write w.yaml"), "{}", ran.err);
     assert_eq!(rig.read("w.yaml"), "version: 1\ntasks: [{cmd: echo}]\n");
     let ran = rig.joinder(&["migrate", "w.yaml", "-o", "-"]).ends(0);
-    assert!(ran.out.contains("version: 2") && !rig.names(".").contains(&"-".to_owned()), "{}", ran.out);
-    rig.joinder(&["migrate", "w.yaml", "--output", "new.yaml"]).ends(0);
+    assert!(
+        ran.out.contains("version: 2") && !rig.names(".").contains(&"-".to_owned()),
+        "{}",
+        ran.out
+    );
+    rig.joinder(&["migrate", "w.yaml", "--output", "new.yaml"])
+        .ends(0);
     rig.joinder(&["lint", "new.yaml"]).ends(0);
 }
 
 #[test]
 fn aliases_and_flow_style_are_rewritten_with_the_same_meaning() {
     for (text, wants) in [
-        ("version: 1\ntasks:\n- {name: d, cmd: ls}\n- {name: d, cmd: pwd}\n", &["cmd: ls", "cmd: pwd", "d (2)"][..]),
-        ("version: 1\ntasks:\n- {name: a, cmd: ls}\n...\n", &["cmd: ls"]),
-        ("version: 1\ntasks:\n- {name: a, cmd: ls}\n---\nother: document\n", &["cmd: ls"]),
+        (
+            "version: 1\ntasks:\n- {name: d, cmd: ls}\n- {name: d, cmd: pwd}\n",
+            &["cmd: ls", "cmd: pwd", "d (2)"][..],
+        ),
+        (
+            "version: 1\ntasks:\n- {name: a, cmd: ls}\n...\n",
+            &["cmd: ls"],
+        ),
+        (
+            "version: 1\ntasks:\n- {name: a, cmd: ls}\n---\nother: document\n",
+            &["cmd: ls"],
+        ),
         (
             r#"{"version": 1, "vars": {"a": "x", "b": "y"}, "tasks": [{"name": "m", "cmd": "ls", "args": ["{{ .vars.a }}"]}]}"#,
             &["  a: x\n", "  b: 'y'\n"],
         ),
-        ("version: 1\nvars: {a: &x yes}\ntasks:\n- name: a\n  cmd: echo\n  args: ['{{ .vars.a }}', *x]\n", &["  a: 'true'\n", "'true'"]),
-        ("version: 1\nvars: &v {a: b}\nenv: *v\ntasks:\n- {name: a, cmd: env}\n", &["env:\n  a: b\n"]),
-        ("version: 1\ntasks:\n- &t\n  cmd: ls\n- *t\n", &["step 1", "step 2"]),
-        ("version: 1\ntasks:\n- ? cmd\n  : ./show\n", &["cmd: ./show\n"]),
-        ("version: 1\nvars:\n  b: |+\n    keep\n\n\ntasks:\n- {name: x, cmd: echo, args: ['{{ .vars.b }}']}\n", &[r#"b: "keep\n\n\n""#]),
+        (
+            "version: 1\nvars: {a: &x yes}\ntasks:\n- name: a\n  cmd: echo\n  args: ['{{ .vars.a }}', *x]\n",
+            &["  a: 'true'\n", "'true'"],
+        ),
+        (
+            "version: 1\nvars: &v {a: b}\nenv: *v\ntasks:\n- {name: a, cmd: env}\n",
+            &["env:\n  a: b\n"],
+        ),
+        (
+            "version: 1\ntasks:\n- &t\n  cmd: ls\n- *t\n",
+            &["step 1", "step 2"],
+        ),
+        (
+            "version: 1\ntasks:\n- ? cmd\n  : ./show\n",
+            &["cmd: ./show\n"],
+        ),
+        (
+            "version: 1\nvars:\n  b: |+\n    keep\n\n\ntasks:\n- {name: x, cmd: echo, args: ['{{ .vars.b }}']}\n",
+            &[r#"b: "keep\n\n\n""#],
+        ),
     ] {
         let rig = Rig::with(text);
         let new = migrated(&rig, "w.yaml");
@@ -88,10 +136,22 @@ fn aliases_and_flow_style_are_rewritten_with_the_same_meaning() {
 
 #[test]
 fn lost_comments_are_noted() {
-    let rig = Rig::with("# top\nversion: 1\nvars: {a: &x b}\ntasks:\n- name: a   # gone\n  cmd: echo\n  args: [*x]\n");
+    let rig = Rig::with(
+        "# top\nversion: 1\nvars: {a: &x b}\ntasks:\n- name: a   # gone\n  cmd: echo\n  args: [*x]\n",
+    );
     let ran = rig.joinder(&["migrate", "w.yaml"]).ends(0);
-    assert!(ran.err.contains("note: its lines could not stay, so all but the comments at its top are lost: "), "{}", ran.err);
-    assert!(ran.out.starts_with("# top\nversion: 2\n") && !ran.out.contains("gone"), "{}", ran.out);
+    assert!(
+        ran.err.contains(
+            "note: its lines could not stay, so all but the comments at its top are lost: "
+        ),
+        "{}",
+        ran.err
+    );
+    assert!(
+        ran.out.starts_with("# top\nversion: 2\n") && !ran.out.contains("gone"),
+        "{}",
+        ran.out
+    );
 }
 
 #[test]
@@ -119,9 +179,15 @@ tasks: # 7
 # 19
 ",
     );
-    rig.write("other.yaml", "# 20\nversion: 1\ntasks: # 21\n- cmd: pwd # 22\n  # 23\n");
+    rig.write(
+        "other.yaml",
+        "# 20\nversion: 1\ntasks: # 21\n- cmd: pwd # 22\n  # 23\n",
+    );
     let text = migrated(&rig, "w.yaml");
-    let lost: Vec<String> = (1..=23).map(|n| format!("# {n}\n")).filter(|comment| text.matches(comment).count() != 1).collect();
+    let lost: Vec<String> = (1..=23)
+        .map(|n| format!("# {n}\n"))
+        .filter(|comment| text.matches(comment).count() != 1)
+        .collect();
     assert!(lost.is_empty(), "{lost:?}\n{text}");
 }
 
@@ -154,17 +220,38 @@ fn the_folder_of_artifacts_is_the_same_wherever_a_process_asks_for_it() {
     let rig = Rig::with(PLACES);
     rig.program("tool", "echo tool");
     rig.test(&[]).ends(0);
-    let logs = rig.names("art").into_iter().filter(|name| name.starts_with("task-"));
-    let output = |name: String| rig.read(&format!("art/{name}")).split(&"-".repeat(80)).nth(2).expect("a header").trim().to_owned();
+    let logs = rig
+        .names("art")
+        .into_iter()
+        .filter(|name| name.starts_with("task-"));
+    let output = |name: String| {
+        rig.read(&format!("art/{name}"))
+            .split(&"-".repeat(80))
+            .nth(2)
+            .expect("a header")
+            .trim()
+            .to_owned()
+    };
     let old: Vec<String> = logs.map(output).collect();
     let art = rig.path("art").display().to_string();
-    assert!(old[0].starts_with(&format!("{art}logs|--dir={art}_x|--focus=price is $HOME \"x\"|$(touch PWNED")), "{old:?}");
+    assert!(
+        old[0].starts_with(&format!(
+            "{art}logs|--dir={art}_x|--focus=price is $HOME \"x\"|$(touch PWNED"
+        )),
+        "{old:?}"
+    );
     assert_eq!(old[1], format!("{art}/x\n{art}/single {art}/y\n{art}"));
     assert_eq!(old[2], "tool");
     // version 2 writes it out as late, but needs an engine to run: see the engine's tests
     let new = migrated(&rig, "w.yaml");
-    for line in PLACES.lines().filter(|line| line.contains(".env.ARTIFACTS")) {
-        assert!(new.lines().any(|new| new.trim() == line.trim()), "{line}\n{new}");
+    for line in PLACES
+        .lines()
+        .filter(|line| line.contains(".env.ARTIFACTS"))
+    {
+        assert!(
+            new.lines().any(|new| new.trim() == line.trim()),
+            "{line}\n{new}"
+        );
     }
     assert!(!rig.names(".").contains(&"PWNED".to_owned()));
 }
@@ -173,14 +260,31 @@ fn the_folder_of_artifacts_is_the_same_wherever_a_process_asks_for_it() {
 fn a_step_that_cannot_do_what_a_command_does_leaves_all_commands() {
     let made = "- {name: c, cmd: kinder, args: [create, cluster, --worker-nodes=1]}\n- {name: i, cmd: kinder, args: [do, kubeadm-init]}\n";
     for (task, why) in [
-        ("{name: x, cmd: kinder, dir: /etc, args: [cp, hosts, '@w*:/tmp/x']}", "cp takes its paths from a folder of its own"),
-        ("{name: x, cmd: kinder, args: [do, kubeadm-join, --wait=0]}", "do kubeadm-join has --wait"),
+        (
+            "{name: x, cmd: kinder, dir: /etc, args: [cp, hosts, '@w*:/tmp/x']}",
+            "cp takes its paths from a folder of its own",
+        ),
+        (
+            "{name: x, cmd: kinder, args: [do, kubeadm-join, --wait=0]}",
+            "do kubeadm-join has --wait",
+        ),
         ("{name: x, cmd: kinder, args: [exec, '@lb', id]}", "@lb"),
-        ("{name: x, cmd: kinder, args: [export, logs, '{{ .env.ARTIFACTS }}/sub']}", "no environment variable `ARTIFACTS`"),
+        (
+            "{name: x, cmd: kinder, args: [export, logs, '{{ .env.ARTIFACTS }}/sub']}",
+            "no environment variable `ARTIFACTS`",
+        ),
     ] {
         let rig = Rig::with(&format!("# mine\nversion: 1\ntasks:\n{made}- {task}\n"));
         let ran = rig.joinder(&["migrate", "w.yaml"]).ends(0);
-        assert!(ran.err.contains("kinder's commands stay commands") && ran.err.contains(why), "{}", ran.err);
-        assert!(ran.out.contains("args: [create, cluster") && ran.out.contains("# mine"), "{}", ran.out);
+        assert!(
+            ran.err.contains("kinder's commands stay commands") && ran.err.contains(why),
+            "{}",
+            ran.err
+        );
+        assert!(
+            ran.out.contains("args: [create, cluster") && ran.out.contains("# mine"),
+            "{}",
+            ran.out
+        );
     }
 }

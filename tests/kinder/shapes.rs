@@ -15,7 +15,9 @@ fn weak(line: &str) -> Option<&'static str> {
     if shell.contains(" && ") && !shell.contains(" || ") && !shell.starts_with("if ") {
         return Some("`set -e` does not end a script for what is before `&&`");
     }
-    line.contains("| grep -q").then_some("with `pipefail` whoever writes to `grep -q` may fail, as it ends at the first match")
+    line.contains("| grep -q").then_some(
+        "with `pipefail` whoever writes to `grep -q` may fail, as it ends at the first match",
+    )
 }
 
 #[test]
@@ -34,7 +36,10 @@ fn what_a_shapes_script_demands_can_fail() {
                 scripts += 1;
                 let (at, first) = lines.next().expect("a script");
                 if first.trim() != "set -euo pipefail" {
-                    wrong.push(format!("{name}:{}: a script that does not end at a failure", at + 1));
+                    wrong.push(format!(
+                        "{name}:{}: a script that does not end at a failure",
+                        at + 1
+                    ));
                 }
             }
         }
@@ -48,7 +53,11 @@ fn a_weak_line_is_seen() {
     for line in ["! docker exec x test -e y", "a && ! b", "a | grep -q b"] {
         assert!(weak(line).is_some(), "{line}");
     }
-    for line in ["docker exec x test ! -e y", "a && b || { echo no; exit 1; }", "grep -q b <<<\"$a\""] {
+    for line in [
+        "docker exec x test ! -e y",
+        "a && b || { echo no; exit 1; }",
+        "grep -q b <<<\"$a\"",
+    ] {
         assert_eq!(weak(line), None, "{line}");
     }
 }
@@ -59,9 +68,15 @@ fn every_shape_is_in_the_docs() {
     let docs = fs::read_to_string(root.join("docs/reference/kinder.md")).expect("there");
     for entry in fs::read_dir(root.join("workflows/kinder")).expect("a folder") {
         let path = entry.expect("an entry").path();
-        let name = path.file_stem().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+        let name = path
+            .file_stem()
+            .map(|name| name.to_string_lossy().into_owned())
+            .unwrap_or_default();
         // what others import is no shape
-        assert!(name.ends_with("-tasks") || docs.contains(&format!("| `{name}` |")), "{name} is not in docs/reference/kinder.md");
+        assert!(
+            name.ends_with("-tasks") || docs.contains(&format!("| `{name}` |")),
+            "{name} is not in docs/reference/kinder.md"
+        );
     }
 }
 
@@ -77,28 +92,51 @@ const INFO: &str = "echo '1f, started, one-control-plane-1, https://172.17.0.2:2
 fn a_pod_that_is_not_ready_for_a_moment_is_looked_at_again_and_one_that_stays_so_fails() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("workflows/kinder");
     // the words at the end of a member's line: joinder's, and those of the real kinder
-    for (tasks, version, [voter, learner]) in
-        [("check-tasks", "kubernetesVersion", ["false", "true"]), ("check-upgraded-tasks", "upgradeVersion", ["voter", "learner"])]
-    {
+    for (tasks, version, [voter, learner]) in [
+        ("check-tasks", "kubernetesVersion", ["false", "true"]),
+        (
+            "check-upgraded-tasks",
+            "upgradeVersion",
+            ["voter", "learner"],
+        ),
+    ] {
         let vars = format!("vars: {{clusterName: one, nodes: 1, voters: 1, {version}: v1.36.3}}");
-        let rig = Rig::with(&format!("version: 1\n{vars}\ntasks:\n- import: {tasks}.yaml\n"));
-        rig.write(&format!("{tasks}.yaml"), &fs::read_to_string(root.join(format!("{tasks}.yaml"))).expect("there"));
+        let rig = Rig::with(&format!(
+            "version: 1\n{vars}\ntasks:\n- import: {tasks}.yaml\n"
+        ));
+        rig.write(
+            &format!("{tasks}.yaml"),
+            &fs::read_to_string(root.join(format!("{tasks}.yaml"))).expect("there"),
+        );
         rig.program("kinder", &INFO.replace("VOTER", voter));
         let pod_is = |ready: &str| rig.program("docker", &format!("{ready}\n{LATE}"));
 
-        pod_is("ready=$(cat looked 2>/dev/null || echo false); case \"$*\" in *=kube-apiserver*) echo true >looked ;; esac");
+        pod_is(
+            "ready=$(cat looked 2>/dev/null || echo false); case \"$*\" in *=kube-apiserver*) echo true >looked ;; esac",
+        );
         rig.test(&[]).ends(0);
 
         pod_is("ready=false");
         // its wait is over as it begins
-        let ran = Ran::of(rig.command(&["test", "workflow", "w.yaml", "art"]).env("SECONDS", "3600").output().expect("joinder starts"));
+        let ran = Ran::of(
+            rig.command(&["test", "workflow", "w.yaml", "art"])
+                .env("SECONDS", "3600")
+                .output()
+                .expect("joinder starts"),
+        );
         ran.ends(1);
         let log = rig.read("art/task-00-check-cluster-log.txt");
         assert!(log.contains("kube-apiserver is ready in v1.36.3 on 0 control planes, and not on 1\nand it was still so"), "{log}");
 
         rig.program("kinder", &INFO.replace("VOTER", learner));
         pod_is("ready=true");
-        Ran::of(rig.command(&["test", "workflow", "w.yaml", "art"]).env("SECONDS", "3600").output().expect("joinder starts")).ends(1);
+        Ran::of(
+            rig.command(&["test", "workflow", "w.yaml", "art"])
+                .env("SECONDS", "3600")
+                .output()
+                .expect("joinder starts"),
+        )
+        .ends(1);
         let log = rig.read("art/task-00-check-cluster-log.txt");
         assert!(log.contains("etcd has 0 voters, and not 1"), "{log}");
     }
@@ -108,7 +146,10 @@ fn a_pod_that_is_not_ready_for_a_moment_is_looked_at_again_and_one_that_stays_so
 fn a_minor_version_stands_for_its_patch_versions_and_a_whole_one_for_itself() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("workflows/kinder");
 
-    for (tasks, var) in [("check-tasks", "kubernetesVersion"), ("check-upgraded-tasks", "upgradeVersion")] {
+    for (tasks, var) in [
+        ("check-tasks", "kubernetesVersion"),
+        ("check-upgraded-tasks", "upgradeVersion"),
+    ] {
         for (wanted, running, exit_code) in [
             ("v1.36", "v1.36.4", 0),
             ("v1.3", "v1.36.4", 1),
@@ -117,12 +158,23 @@ fn a_minor_version_stands_for_its_patch_versions_and_a_whole_one_for_itself() {
             ("v1.36.4", "v1.36.4", 0),
         ] {
             let vars = format!("vars: {{clusterName: one, nodes: 1, voters: 1, {var}: {wanted}}}");
-            let rig = Rig::with(&format!("version: 1\n{vars}\ntasks:\n- import: {tasks}.yaml\n"));
-            rig.write(&format!("{tasks}.yaml"), &fs::read_to_string(root.join(format!("{tasks}.yaml"))).expect("there"));
+            let rig = Rig::with(&format!(
+                "version: 1\n{vars}\ntasks:\n- import: {tasks}.yaml\n"
+            ));
+            rig.write(
+                &format!("{tasks}.yaml"),
+                &fs::read_to_string(root.join(format!("{tasks}.yaml"))).expect("there"),
+            );
             rig.program("kinder", &INFO.replace("VOTER", "false"));
-            rig.program("docker", &format!("ready=true\n{}", LATE.replace("v1.36.3", running)));
+            rig.program(
+                "docker",
+                &format!("ready=true\n{}", LATE.replace("v1.36.3", running)),
+            );
 
-            let output = rig.command(&["test", "workflow", "w.yaml", "art"]).env("SECONDS", "3600").output();
+            let output = rig
+                .command(&["test", "workflow", "w.yaml", "art"])
+                .env("SECONDS", "3600")
+                .output();
             Ran::of(output.expect("joinder starts")).ends(exit_code);
         }
     }

@@ -15,11 +15,19 @@ tasks:
 ";
 
 fn begun(rig: &Rig) -> Child {
-    rig.command(&["test", "workflow", "w.yaml", "art"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts")
+    rig.command(&["test", "workflow", "w.yaml", "art"])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("it starts")
 }
 
 pub(super) fn signal(child: &Child, signal: Signal) {
-    kill(Pid::from_raw(i32::try_from(child.id()).expect("an id")), signal).expect("sent");
+    kill(
+        Pid::from_raw(i32::try_from(child.id()).expect("an id")),
+        signal,
+    )
+    .expect("sent");
 }
 
 #[test]
@@ -31,11 +39,22 @@ fn a_signal_ends_the_task_and_leaves_cleanup_its_turn() {
         signal(&child, which);
         let ran = Ran::of(child.wait_with_output().expect("it ends")).ends(1);
         let junit = rig.junit();
-        assert_eq!(junit[0].1, "<failure>task was canceled by the user</failure>", "{which}");
-        assert_eq!(junit[1].1, "<skipped>skipping because task workflow was canceled by the user</skipped>");
+        assert_eq!(
+            junit[0].1, "<failure>task was canceled by the user</failure>",
+            "{which}"
+        );
+        assert_eq!(
+            junit[1].1,
+            "<skipped>skipping because task workflow was canceled by the user</skipped>"
+        );
         assert_eq!(junit[2].1, "");
         assert!(rig.read("art/task-02-c-log.txt").ends_with("\ncleaned\n"));
-        assert!(ran.out.contains("FAIL! -- 1 tasks Passed | 1 Failed | 1 Skipped\n"), "{}", ran.out);
+        assert!(
+            ran.out
+                .contains("FAIL! -- 1 tasks Passed | 1 Failed | 1 Skipped\n"),
+            "{}",
+            ran.out
+        );
         let log = rig.read("art/task-00-a-log.txt");
         assert!(!runs(log.lines().rev().nth(1).expect("a process")), "{log}");
     }
@@ -53,9 +72,21 @@ fn a_second_signal_ends_the_cleanup_that_runs_and_junit_is_there() {
     signal(&child, Signal::SIGINT);
     Ran::of(child.wait_with_output().expect("it ends")).ends(1);
     let junit = rig.junit();
-    assert_eq!((junit[2].1.as_str(), junit[3].1.as_str()), ("", "<failure>task was canceled by the user</failure>"));
-    assert!(junit[4].1.contains("canceled by the user twice"), "{junit:?}");
-    assert!(!runs(rig.read("art/task-03-d-log.txt").lines().rev().nth(1).expect("a process")));
+    assert_eq!(
+        (junit[2].1.as_str(), junit[3].1.as_str()),
+        ("", "<failure>task was canceled by the user</failure>")
+    );
+    assert!(
+        junit[4].1.contains("canceled by the user twice"),
+        "{junit:?}"
+    );
+    assert!(!runs(
+        rig.read("art/task-03-d-log.txt")
+            .lines()
+            .rev()
+            .nth(1)
+            .expect("a process")
+    ));
 }
 
 #[test]
@@ -78,8 +109,14 @@ tasks:
     Ran::of(child.wait_with_output().expect("it ends")).ends(1);
     let junit = rig.junit();
     assert!(rig.read("art/task-01-b-log.txt").ends_with("\ncleaned\n"));
-    assert_eq!((junit[1].1.as_str(), junit[2].1.as_str()), ("", "<failure>task was canceled by the user</failure>"));
-    assert!(junit[3].1.contains("canceled by the user twice"), "{junit:?}");
+    assert_eq!(
+        (junit[1].1.as_str(), junit[2].1.as_str()),
+        ("", "<failure>task was canceled by the user</failure>")
+    );
+    assert!(
+        junit[3].1.contains("canceled by the user twice"),
+        "{junit:?}"
+    );
 }
 
 #[test]
@@ -97,11 +134,26 @@ fn a_closed_terminal_hangs_up_twice_and_cleanup_runs() {
 #[test]
 fn the_same_under_joinder_run_is_told_by_the_exit_code() {
     let rig = Rig::with(TEXT);
-    let mut command = rig.command(&["run", "w.yaml", "--artifacts", "art", "--ledger", "rounds.jsonl"]);
-    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
+    let mut command = rig.command(&[
+        "run",
+        "w.yaml",
+        "--artifacts",
+        "art",
+        "--ledger",
+        "rounds.jsonl",
+    ]);
+    let child = command
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .expect("it starts");
     rig.wait_for("art/task-00-a-log.txt", "\nup\n");
     signal(&child, Signal::SIGTERM);
     Ran::of(child.wait_with_output().expect("it ends")).ends(143);
     assert!(rig.read("art/task-02-c-log.txt").ends_with("\ncleaned\n"));
-    assert_eq!(rig.read("rounds.jsonl"), "", "a round that was stopped shows nothing");
+    assert_eq!(
+        rig.read("rounds.jsonl"),
+        "",
+        "a round that was stopped shows nothing"
+    );
 }

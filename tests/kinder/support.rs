@@ -22,10 +22,14 @@ pub(crate) struct Rig {
 
 impl Rig {
     pub(crate) fn new() -> Self {
-        let rig = Self { dir: tempfile::tempdir().expect("a folder") };
-        for (label, version) in
-            [("ci/latest-1.36", "v1.36.9-rc.0+abc"), ("ci/latest", "v1.38.0-alpha.0+def"), ("release/stable", "v1.37.2")]
-        {
+        let rig = Self {
+            dir: tempfile::tempdir().expect("a folder"),
+        };
+        for (label, version) in [
+            ("ci/latest-1.36", "v1.36.9-rc.0+abc"),
+            ("ci/latest", "v1.38.0-alpha.0+def"),
+            ("release/stable", "v1.37.2"),
+        ] {
             rig.write(&format!("labels/{label}.txt"), &format!("{version}\n"));
         }
         rig
@@ -44,10 +48,17 @@ impl Rig {
         let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/kinder/workflows");
         for entry in fs::read_dir(fixtures).expect("fixtures") {
             let path = entry.expect("an entry").path();
-            fs::copy(&path, rig.path(&path.file_name().expect("a name").to_string_lossy())).expect("copied");
+            fs::copy(
+                &path,
+                rig.path(&path.file_name().expect("a name").to_string_lossy()),
+            )
+            .expect("copied");
         }
         for program in ["kinder", "docker"] {
-            rig.program(program, "echo \"$(basename \"$0\") $*\" | tee -a \"$CALLS\"");
+            rig.program(
+                program,
+                "echo \"$(basename \"$0\") $*\" | tee -a \"$CALLS\"",
+            );
         }
         rig
     }
@@ -66,17 +77,29 @@ impl Rig {
     pub(crate) fn program(&self, name: &str, script: &str) {
         let name = format!("bin/{name}");
         self.write(&name, &format!("#!/bin/sh\n{script}\n"));
-        fs::set_permissions(self.path(&name), fs::Permissions::from_mode(0o755)).expect("made executable");
+        fs::set_permissions(self.path(&name), fs::Permissions::from_mode(0o755))
+            .expect("made executable");
     }
 
     pub(crate) fn read(&self, name: &str) -> String {
-        fs::read_to_string(self.path(name)).unwrap_or_else(|e| panic!("{name}: {e}; there are {:?}", self.names(".")))
+        fs::read_to_string(self.path(name))
+            .unwrap_or_else(|e| panic!("{name}: {e}; there are {:?}", self.names(".")))
     }
 
     /// Names in a folder, sorted.
     pub(crate) fn names(&self, dir: &str) -> Vec<String> {
-        let Ok(entries) = fs::read_dir(self.path(dir)) else { return Vec::new() };
-        let mut names: Vec<String> = entries.map(|entry| entry.expect("an entry").file_name().to_string_lossy().into_owned()).collect();
+        let Ok(entries) = fs::read_dir(self.path(dir)) else {
+            return Vec::new();
+        };
+        let mut names: Vec<String> = entries
+            .map(|entry| {
+                entry
+                    .expect("an entry")
+                    .file_name()
+                    .to_string_lossy()
+                    .into_owned()
+            })
+            .collect();
         names.sort();
         names
     }
@@ -109,7 +132,10 @@ impl Rig {
     pub(crate) fn wait_for(&self, name: &str, text: &str) {
         let began = Stamp::now();
         while !fs::read_to_string(self.path(name)).is_ok_and(|found| found.contains(text)) {
-            assert!(Stamp::now().since(began) < LONG, "{name} never held {text:?}");
+            assert!(
+                Stamp::now().since(began) < LONG,
+                "{name} never held {text:?}"
+            );
             std::thread::park_timeout(GLANCE);
         }
     }
@@ -117,15 +143,22 @@ impl Rig {
     /// The testcases of `art/junit_runner.xml`: name, and the element inside with its text.
     pub(crate) fn junit(&self) -> Vec<(String, String)> {
         let text = self.read("art/junit_runner.xml");
-        text.lines().fold(Vec::new(), |mut all: Vec<(String, String)>, line| {
-            if let Some((_, rest)) = line.split_once("<testcase ") {
-                let name = rest.split("name=\"").nth(2).or(rest.split(" name=\"").nth(1)).and_then(|rest| rest.split('"').next());
-                all.push((name.unwrap_or_default().to_owned(), String::new()));
-            } else if let (Some(last), false) = (all.last_mut(), line.trim_start().starts_with("</")) {
-                last.1 += line.trim();
-            }
-            all
-        })
+        text.lines()
+            .fold(Vec::new(), |mut all: Vec<(String, String)>, line| {
+                if let Some((_, rest)) = line.split_once("<testcase ") {
+                    let name = rest
+                        .split("name=\"")
+                        .nth(2)
+                        .or(rest.split(" name=\"").nth(1))
+                        .and_then(|rest| rest.split('"').next());
+                    all.push((name.unwrap_or_default().to_owned(), String::new()));
+                } else if let (Some(last), false) =
+                    (all.last_mut(), line.trim_start().starts_with("</"))
+                {
+                    last.1 += line.trim();
+                }
+                all
+            })
     }
 }
 
@@ -138,7 +171,11 @@ pub(crate) struct Ran {
 impl Ran {
     pub(crate) fn of(output: Output) -> Self {
         let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-        Self { code: output.status.code(), out: text(output.stdout), err: text(output.stderr) }
+        Self {
+            code: output.status.code(),
+            out: text(output.stdout),
+            err: text(output.stderr),
+        }
     }
 
     /// Ended so.
@@ -151,5 +188,6 @@ impl Ran {
 /// Does a process run? A zombie does not.
 pub(crate) fn runs(pid: &str) -> bool {
     let stat = fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
-    stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with('Z'))
+    stat.rsplit_once(") ")
+        .is_some_and(|(_, rest)| !rest.starts_with('Z'))
 }

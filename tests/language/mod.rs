@@ -26,25 +26,31 @@ pub(crate) fn schema() -> Value {
         }
     }
     schema["title"] = json!("joinder workflow, version 2");
-    schema["properties"]["version"] = json!({"description": "The language's version: 2.", "const": 2});
+    schema["properties"]["version"] =
+        json!({"description": "The language's version: 2.", "const": 2});
     schema["properties"]["tasks"]["minItems"] = json!(1);
-    schema["$defs"]["Template"] =
-        json!({"description": "Written out first, then read as what stands here", "type": "string", "pattern": "\\{\\{"});
+    schema["$defs"]["Template"] = json!({"description": "Written out first, then read as what stands here", "type": "string", "pattern": "\\{\\{"});
     schema
 }
 
 /// The types as JSON Schema, in which the keys of [`ONE_OF`] are where they are in files.
 pub(crate) fn types() -> Value {
-    let mut schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<Workflow>().to_value();
+    let mut schema = SchemaSettings::draft2020_12()
+        .into_generator()
+        .into_root_schema_for::<Workflow>()
+        .to_value();
     let defs = schema["$defs"].clone();
-    for of in schema["$defs"].as_object_mut().expect("definitions").values_mut() {
+    for of in schema["$defs"]
+        .as_object_mut()
+        .expect("definitions")
+        .values_mut()
+    {
         put_in_place(of, &defs);
         as_map(of);
     }
     let task = &mut schema["$defs"]["Task"];
     // an `import` is replaced before tasks are read
-    task["properties"]["import"] =
-        json!({"type": "string", "description": "The tasks of this file, relative to the one that names it, in this one's place."});
+    task["properties"]["import"] = json!({"type": "string", "description": "The tasks of this file, relative to the one that names it, in this one's place."});
     let ways = task["oneOf"].as_array_mut().expect("steps");
     ways.push(json!({"required": ["import"]}));
     let alone = json!({"required": ["expect"], "not": {"anyOf": ways.clone()}});
@@ -55,13 +61,27 @@ pub(crate) fn types() -> Value {
 
 /// Puts the keys of an enum into the map in which they stand, of which there is exactly one.
 fn put_in_place(map: &mut Value, defs: &Value) {
-    let Some(one_of) = map.pointer_mut("/properties").and_then(|all| all.as_object_mut()?.remove(ONE_OF)) else { return };
+    let Some(one_of) = map
+        .pointer_mut("/properties")
+        .and_then(|all| all.as_object_mut()?.remove(ONE_OF))
+    else {
+        return;
+    };
     let mut ways = Vec::new();
     for way in target(&one_of, defs)["oneOf"].as_array().expect("an enum") {
-        let (key, value) = way["properties"].as_object().and_then(|all| all.iter().next()).expect("a key");
+        let (key, value) = way["properties"]
+            .as_object()
+            .and_then(|all| all.iter().next())
+            .expect("a key");
         // `args` and `dir` stand next to `cmd`
-        if let Some(own) = target(value, defs)["properties"].as_object().filter(|own| own.contains_key(key)) {
-            map["properties"].as_object_mut().expect("a map").extend(own.clone());
+        if let Some(own) = target(value, defs)["properties"]
+            .as_object()
+            .filter(|own| own.contains_key(key))
+        {
+            map["properties"]
+                .as_object_mut()
+                .expect("a map")
+                .extend(own.clone());
         } else {
             map["properties"][key] = value.clone();
             if let Some(description) = way.get("description") {
@@ -81,16 +101,31 @@ fn put_in_place(map: &mut Value, defs: &Value) {
 
 /// An enum whose variants are keys is a map with exactly one of them.
 fn as_map(of: &mut Value) {
-    let Some(ways) = of.get("oneOf").and_then(Value::as_array) else { return };
-    let key = |way: &Value| way["properties"].as_object()?.iter().next().map(|(key, value)| (key.clone(), value.clone()));
-    let Some(keys) = ways.iter().map(key).collect::<Option<Map<String, Value>>>() else { return };
+    let Some(ways) = of.get("oneOf").and_then(Value::as_array) else {
+        return;
+    };
+    let key = |way: &Value| {
+        way["properties"]
+            .as_object()?
+            .iter()
+            .next()
+            .map(|(key, value)| (key.clone(), value.clone()))
+    };
+    let Some(keys) = ways.iter().map(key).collect::<Option<Map<String, Value>>>() else {
+        return;
+    };
     of["oneOf"] = keys.keys().map(|key| json!({"required": [key]})).collect();
-    (of["type"], of["properties"], of["additionalProperties"]) = (json!("object"), Value::Object(keys), json!(false));
+    (of["type"], of["properties"], of["additionalProperties"]) =
+        (json!("object"), Value::Object(keys), json!(false));
 }
 
 /// The definition that a schema refers to, itself where it refers to none.
 fn target<'a>(schema: &'a Value, defs: &'a Value) -> &'a Value {
-    match schema.get("$ref").and_then(Value::as_str).and_then(|name| name.strip_prefix("#/$defs/")) {
+    match schema
+        .get("$ref")
+        .and_then(Value::as_str)
+        .and_then(|name| name.strip_prefix("#/$defs/"))
+    {
         Some(name) => &defs[name],
         None => schema,
     }
@@ -112,7 +147,12 @@ fn remove_unused(schema: &mut Value) {
 fn refs(schema: &Value, found: &mut BTreeSet<String>) {
     match schema {
         Value::Object(map) => {
-            found.extend(map.get("$ref").and_then(Value::as_str).and_then(|name| name.strip_prefix("#/$defs/")).map(str::to_owned));
+            found.extend(
+                map.get("$ref")
+                    .and_then(Value::as_str)
+                    .and_then(|name| name.strip_prefix("#/$defs/"))
+                    .map(str::to_owned),
+            );
             map.values().for_each(|value| refs(value, found));
         }
         Value::Array(list) => list.iter().for_each(|value| refs(value, found)),
@@ -170,8 +210,13 @@ fn is_typed(schema: &Map<String, Value>) -> bool {
         Some(Value::Array(kinds)) => kinds.iter().filter_map(Value::as_str).collect(),
         _ => Vec::new(),
     };
-    let number = kinds.iter().any(|kind| matches!(*kind, "integer" | "boolean"));
-    let word = kinds.contains(&"string") && ["enum", "pattern", "const"].iter().any(|key| schema.contains_key(*key));
+    let number = kinds
+        .iter()
+        .any(|kind| matches!(*kind, "integer" | "boolean"));
+    let word = kinds.contains(&"string")
+        && ["enum", "pattern", "const"]
+            .iter()
+            .any(|key| schema.contains_key(*key));
     // a Scalar takes every text
     let scalar = kinds.contains(&"string") && number;
     (number || word) && !scalar
@@ -193,8 +238,14 @@ const TYPES: [(&str, &str); 18] = [
     ("Action", "map with one of the keys below"),
     ("Until", "duration, `step-end` or `run-end`"),
     ("Location", "path, or `NODES:/PATH`"),
-    ("Compare_uint", "number or [bounds](../workflows.md#expectations)"),
-    ("Compare_Span", "duration or [bounds](../workflows.md#expectations)"),
+    (
+        "Compare_uint",
+        "number or [bounds](../workflows.md#expectations)",
+    ),
+    (
+        "Compare_Span",
+        "duration or [bounds](../workflows.md#expectations)",
+    ),
     ("Limit_Span", "duration or percentage"),
     ("Limit_Size", "size or percentage"),
     ("When", "[versions](../workflows.md#tasks)"),
@@ -207,20 +258,32 @@ pub(crate) fn sections(types: &Value, of: &str, keys: &[&str]) -> String {
     let mut text = String::new();
     for key in keys {
         let property = &defs[of]["properties"][*key];
-        let own = defs.as_object().into_iter().flatten().find(|(name, _)| name.eq_ignore_ascii_case(key)).map(|(_, own)| own);
+        let own = defs
+            .as_object()
+            .into_iter()
+            .flatten()
+            .find(|(name, _)| name.eq_ignore_ascii_case(key))
+            .map(|(_, own)| own);
         // `args` and `dir` stand next to `cmd`, and are described with it
         let next_to_it = own.filter(|own| own["properties"].get(key).is_some());
         let property = not_null(property);
         let value = next_to_it.unwrap_or_else(|| target(property, defs));
         let property = next_to_it.unwrap_or(property);
-        let description = property.get("description").or(value.get("description")).and_then(Value::as_str).expect("a description");
+        let description = property
+            .get("description")
+            .or(value.get("description"))
+            .and_then(Value::as_str)
+            .expect("a description");
         let (first, rest) = description.split_once("\n\n").unwrap_or((description, ""));
         let _ = write!(text, "\n## `{key}`\n\n{first}\n");
         if let Some(known) = known_type(property) {
             let _ = write!(text, "\n`{key}` is a {known}.\n");
         } else {
             // of a list the keys of its items
-            text.push_str(&table(value.get("items").map_or(value, |item| target(item, defs)), defs));
+            text.push_str(&table(
+                value.get("items").map_or(value, |item| target(item, defs)),
+                defs,
+            ));
         }
         if !rest.is_empty() {
             let _ = write!(text, "\n{rest}\n");
@@ -231,16 +294,28 @@ pub(crate) fn sections(types: &Value, of: &str, keys: &[&str]) -> String {
 
 /// The keys of a map, and below them those of the maps in it.
 pub(crate) fn table(map: &Value, defs: &Value) -> String {
-    let Some(properties) = map["properties"].as_object().filter(|all| !all.is_empty()) else { return String::new() };
-    let has = |list: &Value, key: &str| list.as_array().is_some_and(|all| all.iter().any(|other| other == key));
-    let one_of = |key: &str| map["oneOf"].as_array().is_some_and(|ways| ways.iter().any(|way| has(&way["required"], key)));
+    let Some(properties) = map["properties"].as_object().filter(|all| !all.is_empty()) else {
+        return String::new();
+    };
+    let has = |list: &Value, key: &str| {
+        list.as_array()
+            .is_some_and(|all| all.iter().any(|other| other == key))
+    };
+    let one_of = |key: &str| {
+        map["oneOf"]
+            .as_array()
+            .is_some_and(|ways| ways.iter().any(|way| has(&way["required"], key)))
+    };
     let mut keys: Vec<&String> = properties.keys().collect();
     keys.sort_by_key(|key| (!has(&map["required"], key), !one_of(key)));
     let mut text = "\n| key | type | default | what it does |\n|---|---|---|---|\n".to_owned();
     let mut inner: Vec<(Vec<&str>, &Value)> = Vec::new();
     for key in keys {
         let property = &properties[key];
-        let words = property["description"].as_str().unwrap_or_default().replace('\n', " ");
+        let words = property["description"]
+            .as_str()
+            .unwrap_or_default()
+            .replace('\n', " ");
         let (mut words, said) = match words.rsplit_once(" Default: ") {
             Some((words, default)) => (words.to_owned(), default.trim_end_matches('.').to_owned()),
             None => (words, String::new()),
@@ -256,23 +331,46 @@ pub(crate) fn table(map: &Value, defs: &Value) -> String {
         };
         let value = not_null(property);
         let of = target(value, defs);
-        for word in of["oneOf"].as_array().into_iter().flatten().filter(|word| word.get("const").is_some()) {
-            let about = word["description"].as_str().unwrap_or_default().replace('\n', " ");
-            let _ = write!(words, "<br>`{}`: {about}", word["const"].as_str().unwrap_or_default());
+        for word in of["oneOf"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|word| word.get("const").is_some())
+        {
+            let about = word["description"]
+                .as_str()
+                .unwrap_or_default()
+                .replace('\n', " ");
+            let _ = write!(
+                words,
+                "<br>`{}`: {about}",
+                word["const"].as_str().unwrap_or_default()
+            );
         }
         // of a list the keys of its items
-        let (value_in, map) = of.get("items").map_or((value, of), |item| (item, target(item, defs)));
+        let (value_in, map) = of
+            .get("items")
+            .map_or((value, of), |item| (item, target(item, defs)));
         if known_type(value_in).is_none() && map.get("properties").is_some() {
             match inner.iter_mut().find(|(_, other)| *other == map) {
                 Some((keys, _)) => keys.push(key),
                 None => inner.push((vec![key], map)),
             }
         }
-        let _ = writeln!(text, "| `{key}` | {} | {default} | {words} |", type_name(value, defs));
+        let _ = writeln!(
+            text,
+            "| `{key}` | {} | {default} | {words} |",
+            type_name(value, defs)
+        );
     }
     for (keys, map) in inner {
         let keys: Vec<String> = keys.iter().map(|key| format!("`{key}`")).collect();
-        let _ = write!(text, "\nKeys of {}:\n{}", keys.join(" and "), table(map, defs));
+        let _ = write!(
+            text,
+            "\nKeys of {}:\n{}",
+            keys.join(" and "),
+            table(map, defs)
+        );
     }
     text
 }
@@ -291,7 +389,10 @@ fn not_null(schema: &Value) -> &Value {
 
 fn known_type(schema: &Value) -> Option<&'static str> {
     let name = schema["$ref"].as_str()?.strip_prefix("#/$defs/")?;
-    TYPES.iter().find(|(known, _)| *known == name).map(|(_, words)| *words)
+    TYPES
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map(|(_, words)| *words)
 }
 
 fn type_name(schema: &Value, defs: &Value) -> String {
@@ -299,7 +400,10 @@ fn type_name(schema: &Value, defs: &Value) -> String {
         return known.to_owned();
     }
     let schema = target(schema, defs);
-    let kind = schema["type"].as_array().and_then(|kinds| kinds.first()).unwrap_or(&schema["type"]);
+    let kind = schema["type"]
+        .as_array()
+        .and_then(|kinds| kinds.first())
+        .unwrap_or(&schema["type"]);
     match kind.as_str() {
         Some("string") => "text".into(),
         Some("boolean") => "boolean".into(),

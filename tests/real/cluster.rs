@@ -32,7 +32,16 @@ impl Kept {
 
     fn kubectl(&self, args: &[&str]) -> Output {
         let first = self.first();
-        let mut all = vec!["exec", "--name", self.0, first.as_str(), "--", "kubectl", "--kubeconfig", "/etc/kubernetes/admin.conf"];
+        let mut all = vec![
+            "exec",
+            "--name",
+            self.0,
+            first.as_str(),
+            "--",
+            "kubectl",
+            "--kubeconfig",
+            "/etc/kubernetes/admin.conf",
+        ];
         all.extend(args);
         run(&all)
     }
@@ -47,7 +56,16 @@ impl Kept {
 
     /// The output of a script that must succeed in the first node.
     fn script(&self, script: &str) -> String {
-        let output = run(&["exec", "--name", self.0, &self.first(), "--", "sh", "-ec", script]);
+        let output = run(&[
+            "exec",
+            "--name",
+            self.0,
+            &self.first(),
+            "--",
+            "sh",
+            "-ec",
+            script,
+        ]);
         assert!(output.status.success(), "{}", text(&output));
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
@@ -58,7 +76,9 @@ impl Kept {
         let mut last = String::new();
         while Instant::now() < end {
             let output = self.kubectl(args);
-            String::from_utf8_lossy(&output.stdout).trim().clone_into(&mut last);
+            String::from_utf8_lossy(&output.stdout)
+                .trim()
+                .clone_into(&mut last);
             if last == want {
                 return;
             }
@@ -77,17 +97,31 @@ fn pause(ms: u64) {
 
 fn events(dir: &Path) -> Vec<serde_json::Value> {
     let text = std::fs::read_to_string(dir.join("events.jsonl")).expect("events.jsonl");
-    text.lines().map(|line| serde_json::from_str(line).expect("an event")).collect()
+    text.lines()
+        .map(|line| serde_json::from_str(line).expect("an event"))
+        .collect()
 }
 
 /// What the events of two parallel joins tell.
 fn two_control_planes_have_joined_at_once(events: &[serde_json::Value]) {
     let seqs: Vec<u64> = events.iter().filter_map(|e| e["seq"].as_u64()).collect();
-    assert_eq!(seqs, (1..=seqs.len() as u64).collect::<Vec<_>>(), "numbered without gaps");
-    assert_eq!(events.last().map(|e| e["type"].clone()), Some("run-finished".into()));
+    assert_eq!(
+        seqs,
+        (1..=seqs.len() as u64).collect::<Vec<_>>(),
+        "numbered without gaps"
+    );
+    assert_eq!(
+        events.last().map(|e| e["type"].clone()),
+        Some("run-finished".into())
+    );
     // One learner slot: the second member is announced after the first one's promotion.
-    let moments = events.iter().filter(|e| e["type"] == "member").filter_map(|e| e["moment"].as_str());
-    let order: Vec<&str> = moments.filter(|m| ["announced", "promoted"].contains(m)).collect();
+    let moments = events
+        .iter()
+        .filter(|e| e["type"] == "member")
+        .filter_map(|e| e["moment"].as_str());
+    let order: Vec<&str> = moments
+        .filter(|m| ["announced", "promoted"].contains(m))
+        .collect();
     assert_eq!(order, ["announced", "promoted", "announced", "promoted"]);
     moments_are_seen_when_etcd_says(events);
     the_time_of_each_join_has_names(events);
@@ -100,22 +134,43 @@ fn moments_are_seen_when_etcd_says(events: &[serde_json::Value]) {
     let ms = |stamp: &serde_json::Value| stamp["mono_ns"].as_f64().expect("a stamp") / 1e6;
     let mut compared = 0;
     // the interval is halved while somebody learns
-    for (moment, word, interval) in [("announced", "added", 100.0), ("promoted", "promoted", 50.0)] {
-        for seen in events.iter().filter(|e| e["type"] == "member" && e["moment"] == moment) {
-            let logged = events.iter().filter(|e| e["type"] == "noticed" && e["word"] == word && e["member"] == seen["id"]);
-            let logged = logged.map(|e| ms(&e["seen"])).min_by(f64::total_cmp).expect("etcd's own word of it");
-            let sample = events.iter().find(|e| e["type"] == "etcd" && e["sample"]["seen"] == seen["seen"]).expect("its sample");
+    for (moment, word, interval) in [
+        ("announced", "added", 100.0),
+        ("promoted", "promoted", 50.0),
+    ] {
+        for seen in events
+            .iter()
+            .filter(|e| e["type"] == "member" && e["moment"] == moment)
+        {
+            let logged = events.iter().filter(|e| {
+                e["type"] == "noticed" && e["word"] == word && e["member"] == seen["id"]
+            });
+            let logged = logged
+                .map(|e| ms(&e["seen"]))
+                .min_by(f64::total_cmp)
+                .expect("etcd's own word of it");
+            let sample = events
+                .iter()
+                .find(|e| e["type"] == "etcd" && e["sample"]["seen"] == seen["seen"])
+                .expect("its sample");
             let apart = sample["sample"]["gap_ms"].as_f64().unwrap_or(f64::INFINITY);
             let late = ms(&seen["seen"]) - logged;
-            assert!(late > -1.0, "{moment} was seen {late} ms before etcd had it");
+            assert!(
+                late > -1.0,
+                "{moment} was seen {late} ms before etcd had it"
+            );
             compared += 1;
             if apart > interval + SLACK / 2.0 {
-                let why =
-                    format!("{moment}: inconclusive: looks were {apart} ms apart instead of {interval}; it was seen {late:.0} ms late");
+                let why = format!(
+                    "{moment}: inconclusive: looks were {apart} ms apart instead of {interval}; it was seen {late:.0} ms late"
+                );
                 let _ = std::io::stderr().write_all(format!("{why}\n").as_bytes());
                 continue;
             }
-            assert!(late <= interval + SLACK, "{moment} was seen {late} ms late, with looks {apart} ms apart");
+            assert!(
+                late <= interval + SLACK,
+                "{moment} was seen {late} ms late, with looks {apart} ms apart"
+            );
         }
     }
     assert_eq!(compared, 4, "two members, two moments each");
@@ -123,15 +178,33 @@ fn moments_are_seen_when_etcd_says(events: &[serde_json::Value]) {
 
 /// The parts of each join fill it, and what has no name is little.
 fn the_time_of_each_join_has_names(events: &[serde_json::Value]) {
-    let seconds = |e: &serde_json::Value| e["took"]["secs"].as_f64().unwrap_or(0.0) + e["took"]["nanos"].as_f64().unwrap_or(0.0) / 1e9;
-    for whole in events.iter().filter(|e| e["type"] == "span" && e["span"] == "join") {
-        let parts = || events.iter().filter(|e| e["type"] == "span" && e["node"] == whole["node"] && e["span"] != "join");
+    let seconds = |e: &serde_json::Value| {
+        e["took"]["secs"].as_f64().unwrap_or(0.0) + e["took"]["nanos"].as_f64().unwrap_or(0.0) / 1e9
+    };
+    for whole in events
+        .iter()
+        .filter(|e| e["type"] == "span" && e["span"] == "join")
+    {
+        let parts = || {
+            events.iter().filter(|e| {
+                e["type"] == "span" && e["node"] == whole["node"] && e["span"] != "join"
+            })
+        };
         let sum: f64 = parts().map(seconds).sum();
         assert!((sum - seconds(whole)).abs() < 0.001, "{sum} of {whole}");
         let rest: f64 = parts().filter(|e| e["span"] == "rest").map(seconds).sum();
-        assert!(rest <= 0.05 * seconds(whole), "{rest} s without a name of {whole}");
+        assert!(
+            rest <= 0.05 * seconds(whole),
+            "{rest} s without a name of {whole}"
+        );
     }
-    assert_eq!(events.iter().filter(|e| e["type"] == "span" && e["span"] == "join").count(), 2);
+    assert_eq!(
+        events
+            .iter()
+            .filter(|e| e["type"] == "span" && e["span"] == "join")
+            .count(),
+        2
+    );
 }
 
 /// The run fails by one wrong expectation, which keeps the cluster.
@@ -143,12 +216,21 @@ fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
     let (artifacts, file) = (dir.path().join("run"), dir.path().join("nine.yaml"));
     let parallel = std::fs::read_to_string("workflows/join/parallel.yaml").expect("read");
     let nine = parallel
-        .replace("controlPlanes: 3", &format!("controlPlanes: 3\n  workers: 1\n  loadBalancer: true\n  kubeadm: '{POD_SUBNET}'"))
+        .replace(
+            "controlPlanes: 3",
+            &format!(
+                "controlPlanes: 3\n  workers: 1\n  loadBalancer: true\n  kubeadm: '{POD_SUBNET}'"
+            ),
+        )
         .replace("voters: 3,", "within: 1s, voters: 9,");
     std::fs::write(&file, nine).expect("written");
     let output = workflow(&file, cluster.0, &artifacts, &["--retain"]);
     assert_eq!(output.status.code(), Some(100), "{}", text(&output));
-    let failed: Vec<String> = text(&output).lines().filter(|line| line.starts_with("FAIL ")).map(str::to_owned).collect();
+    let failed: Vec<String> = text(&output)
+        .lines()
+        .filter(|line| line.starts_with("FAIL "))
+        .map(str::to_owned)
+        .collect();
     assert!(
         matches!(&failed[..], [one] if one.contains("wanted voters 9") && one.contains("saw voters 3, learners 0, started 3")),
         "{failed:?}"
@@ -157,7 +239,14 @@ fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
     two_control_planes_have_joined_at_once(&events(&artifacts));
     let secrets = secrets(&cluster, 3);
     no_artifact_holds_a_secret(&cluster, &artifacts, &secrets);
-    succeeds(&["do", "kubeadm-join", "--name", cluster.0, "--only-node", "real-k-worker-1"]);
+    succeeds(&[
+        "do",
+        "kubeadm-join",
+        "--name",
+        cluster.0,
+        "--only-node",
+        "real-k-worker-1",
+    ]);
     pods_reach_pods_and_names_resolve(&cluster);
     pods_have_addresses_of_their_nodes_range(&cluster);
     kubeadms_own_suite_passes(&cluster, &artifacts);
@@ -175,7 +264,16 @@ fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
 fn pods_reach_pods_and_names_resolve(cluster: &Kept) {
     cluster.eventually(
         120,
-        &["get", "pods", "-n", "kube-system", "-l", "k8s-app=kube-dns", "-o", "jsonpath={.items[*].status.phase}"],
+        &[
+            "get",
+            "pods",
+            "-n",
+            "kube-system",
+            "-l",
+            "k8s-app=kube-dns",
+            "-o",
+            "jsonpath={.items[*].status.phase}",
+        ],
         "Running Running",
     );
     let image = cluster.kubectl(&[
@@ -193,33 +291,61 @@ fn pods_reach_pods_and_names_resolve(cluster: &Kept) {
     cluster.apply(&format!(
         "apiVersion: v1\nkind: Pod\nmetadata: {{name: server, labels: {{app: server}}}}\nspec:\n  nodeName: {worker}\n  containers:\n  - name: etcd\n    image: {image}\n    imagePullPolicy: Never\n    command: [etcd, --listen-client-urls=http://0.0.0.0:2379, --advertise-client-urls=http://server:2379]\n---\napiVersion: v1\nkind: Service\nmetadata: {{name: server}}\nspec:\n  selector: {{app: server}}\n  ports: [{{port: 2379}}]"
     ));
-    cluster.eventually(90, &["get", "pod", "server", "-o", "jsonpath={.status.phase}"], "Running");
-    let address =
-        String::from_utf8_lossy(&cluster.kubectl(&["get", "pod", "server", "-o", "jsonpath={.status.podIP}"]).stdout).trim().to_owned();
-    for (name, endpoint) in [("by-name", "server.default.svc.cluster.local"), ("by-address", address.as_str())] {
+    cluster.eventually(
+        90,
+        &["get", "pod", "server", "-o", "jsonpath={.status.phase}"],
+        "Running",
+    );
+    let address = String::from_utf8_lossy(
+        &cluster
+            .kubectl(&["get", "pod", "server", "-o", "jsonpath={.status.podIP}"])
+            .stdout,
+    )
+    .trim()
+    .to_owned();
+    for (name, endpoint) in [
+        ("by-name", "server.default.svc.cluster.local"),
+        ("by-address", address.as_str()),
+    ] {
         cluster.apply(&format!(
             "apiVersion: v1\nkind: Pod\nmetadata: {{name: {name}}}\nspec:\n  nodeName: {}\n  restartPolicy: OnFailure\n  containers:\n  - name: etcdctl\n    image: {image}\n    imagePullPolicy: Never\n    command: [etcdctl, '--endpoints=http://{endpoint}:2379', put, {name}, done]",
             cluster.first()
         ));
     }
     for name in ["by-name", "by-address"] {
-        cluster.eventually(90, &["get", "pod", name, "-o", "jsonpath={.status.phase}"], "Succeeded");
+        cluster.eventually(
+            90,
+            &["get", "pod", name, "-o", "jsonpath={.status.phase}"],
+            "Succeeded",
+        );
     }
 }
 
 fn pods_have_addresses_of_their_nodes_range(cluster: &Kept) {
     let ranges = cluster.script("kubectl get nodes -o 'jsonpath={.items[*].spec.podCIDR}'");
-    assert_eq!(ranges.trim(), "172.29.5.0/24 172.29.6.0/24 172.29.7.0/24 172.29.4.0/24");
+    assert_eq!(
+        ranges.trim(),
+        "172.29.5.0/24 172.29.6.0/24 172.29.7.0/24 172.29.4.0/24"
+    );
 
     let address = cluster.script("kubectl get pod server -o 'jsonpath={.status.podIP}'");
-    assert!(address.starts_with("172.29.4."), "the worker's pod has {address}");
+    assert!(
+        address.starts_with("172.29.4."),
+        "the worker's pod has {address}"
+    );
 }
 
 /// Kubernetes' `e2e_kubeadm`, from `scripts/build-e2e-kubeadm`, with the specs for uploaded certificates.
 fn kubeadms_own_suite_passes(cluster: &Kept, artifacts: &Path) {
     let suite = std::env::var("E2E_KUBEADM").unwrap_or_else(|_| "target/e2e-kubeadm".into());
-    assert!(Path::new(&suite).join("e2e_kubeadm.test").exists(), "build the suite first: scripts/build-e2e-kubeadm {suite}");
-    let suite = std::path::absolute(suite).expect("a path").display().to_string();
+    assert!(
+        Path::new(&suite).join("e2e_kubeadm.test").exists(),
+        "build the suite first: scripts/build-e2e-kubeadm {suite}"
+    );
+    let suite = std::path::absolute(suite)
+        .expect("a path")
+        .display()
+        .to_string();
     let kubeconfig = artifacts.join("kubeconfig").display().to_string();
 
     let output = succeeds(&[
@@ -234,34 +360,102 @@ fn kubeadms_own_suite_passes(cluster: &Kept, artifacts: &Path) {
         "--automatic-copy-certs",
     ]);
 
-    let summary = output.lines().find_map(|line| line.strip_prefix("SUCCESS! -- ")).expect("ginkgo's summary");
-    let (passed, rest) = summary.split_once(" Passed | ").expect("the number of specs");
-    assert!(passed.parse::<u32>().is_ok_and(|passed| passed >= 35) && rest.starts_with("0 Failed"), "{summary}");
+    let summary = output
+        .lines()
+        .find_map(|line| line.strip_prefix("SUCCESS! -- "))
+        .expect("ginkgo's summary");
+    let (passed, rest) = summary
+        .split_once(" Passed | ")
+        .expect("the number of specs");
+    assert!(
+        passed.parse::<u32>().is_ok_and(|passed| passed >= 35) && rest.starts_with("0 Failed"),
+        "{summary}"
+    );
 }
 
 fn the_verbs_tell_of_it(cluster: &Kept) {
     let out = |args: &[&str]| String::from_utf8_lossy(&run(args).stdout).trim().to_owned();
     assert!(out(&["get", "clusters"]).lines().any(|l| l == cluster.0));
-    assert_eq!(out(&["get", "nodes", "--name", cluster.0]).lines().count(), 5, "three control planes, a worker, a load balancer");
-    assert_eq!(run(&["exec", "--name", cluster.0, "@w1", "--", "sh", "-c", "exit 7"]).status.code(), Some(7));
+    assert_eq!(
+        out(&["get", "nodes", "--name", cluster.0]).lines().count(),
+        5,
+        "three control planes, a worker, a load balancer"
+    );
+    assert_eq!(
+        run(&[
+            "exec", "--name", cluster.0, "@w1", "--", "sh", "-c", "exit 7"
+        ])
+        .status
+        .code(),
+        Some(7)
+    );
     let mut typed = joinder(&["exec", "-i", "--name", cluster.0, "cp1", "wc", "-c"]);
-    let mut typed = typed.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("joinder starts");
-    typed.stdin.take().expect("piped").write_all(b"seven\n\n").expect("written");
-    assert_eq!(typed.wait_with_output().expect("it ends").stdout, b"7\n", "the command sees all input and its end");
-    let command = format!("{} exec -it --name {} cp1 -- sh -c 'tty; kubectl get nodes'", binary().display(), cluster.0);
-    let terminal = Command::new("script").args(["--quiet", "--return", "--command", &command, "/dev/null"]).output().expect("script");
-    assert!(text(&terminal).contains("/dev/pts/") && text(&terminal).contains(&cluster.first()), "{}", text(&terminal));
+    let mut typed = typed
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .expect("joinder starts");
+    typed
+        .stdin
+        .take()
+        .expect("piped")
+        .write_all(b"seven\n\n")
+        .expect("written");
+    assert_eq!(
+        typed.wait_with_output().expect("it ends").stdout,
+        b"7\n",
+        "the command sees all input and its end"
+    );
+    let command = format!(
+        "{} exec -it --name {} cp1 -- sh -c 'tty; kubectl get nodes'",
+        binary().display(),
+        cluster.0
+    );
+    let terminal = Command::new("script")
+        .args(["--quiet", "--return", "--command", &command, "/dev/null"])
+        .output()
+        .expect("script");
+    assert!(
+        text(&terminal).contains("/dev/pts/") && text(&terminal).contains(&cluster.first()),
+        "{}",
+        text(&terminal)
+    );
     let kubeconfig = out(&["get", "kubeconfig", "--name", cluster.0]);
-    let server = kubeconfig.lines().find_map(|l| l.trim().strip_prefix("server: ")).expect("a server").to_owned();
+    let server = kubeconfig
+        .lines()
+        .find_map(|l| l.trim().strip_prefix("server: "))
+        .expect("a server")
+        .to_owned();
     assert!(server.starts_with("https://127.0.0.1:"), "{server}");
-    let ready = Command::new("curl").args(["-sk", "--max-time", "5", &format!("{server}/readyz")]).output().expect("curl");
-    assert_eq!(String::from_utf8_lossy(&ready.stdout), "ok", "through the load balancer's port on the host");
+    let ready = Command::new("curl")
+        .args(["-sk", "--max-time", "5", &format!("{server}/readyz")])
+        .output()
+        .expect("curl");
+    assert_eq!(
+        String::from_utf8_lossy(&ready.stdout),
+        "ok",
+        "through the load balancer's port on the host"
+    );
     let dir = tempfile::tempdir().expect("a folder");
-    let output = run(&["export", "logs", "--name", cluster.0, &dir.path().display().to_string()]);
+    let output = run(&[
+        "export",
+        "logs",
+        "--name",
+        cluster.0,
+        &dir.path().display().to_string(),
+    ]);
     assert!(output.status.success(), "{}", text(&output));
-    assert!(dir.path().join(cluster.first()).join("manifests/etcd.yaml").exists());
+    assert!(
+        dir.path()
+            .join(cluster.first())
+            .join("manifests/etcd.yaml")
+            .exists()
+    );
     // an error captures where it comes from: the release program must hold what that reads
-    let taken = joinder(&["create", "cluster", "--name", cluster.0]).env("RUST_BACKTRACE", "1").output().expect("joinder starts");
+    let taken = joinder(&["create", "cluster", "--name", cluster.0])
+        .env("RUST_BACKTRACE", "1")
+        .output()
+        .expect("joinder starts");
     assert_eq!(taken.status.code(), Some(4));
     assert!(text(&taken).contains("already exists"), "{}", text(&taken));
 }
@@ -270,12 +464,27 @@ fn the_agent_reads_metrics_and_control_groups(cluster: &Kept) {
     block_on(async {
         let limit = Duration::from_secs(10);
         let engine: Arc<dyn Runtime> = Arc::new(engine().await);
-        let attached = joinder::cluster::attach(&engine, cluster.0, limit).await.expect("attached");
+        let attached = joinder::cluster::attach(&engine, cluster.0, limit)
+            .await
+            .expect("attached");
         for node in attached.nodes.iter().take(3) {
-            let Ok(CallResult::Answer { status: 200, body }) = node.agent().ask(Call::Metrics, limit).await else { panic!("no metrics") };
-            assert!(body.lines().any(|l| l == "etcd_server_is_learner 0"), "{}", node.name);
-            let Ok(CallResult::Used { usage }) = node.agent().ask(Call::Usage, limit).await else { panic!("no usage") };
-            assert!(usage.cpu_us > 1_000_000 && usage.memory > 100 << 20, "{usage:?}");
+            let Ok(CallResult::Answer { status: 200, body }) =
+                node.agent().ask(Call::Metrics, limit).await
+            else {
+                panic!("no metrics")
+            };
+            assert!(
+                body.lines().any(|l| l == "etcd_server_is_learner 0"),
+                "{}",
+                node.name
+            );
+            let Ok(CallResult::Used { usage }) = node.agent().ask(Call::Usage, limit).await else {
+                panic!("no usage")
+            };
+            assert!(
+                usage.cpu_us > 1_000_000 && usage.memory > 100 << 20,
+                "{usage:?}"
+            );
         }
     });
 }
@@ -291,17 +500,33 @@ fn it_is_saved_and_runs_again(cluster: &Kept, saved: &str) -> String {
     cluster.script("echo before | tee /usr/local/marker /var/marker");
     let state = state_of(cluster);
     succeeds(&["save", "--name", cluster.0, saved]);
-    assert_eq!(state_of(cluster), state, "after all nodes were killed and started");
+    assert_eq!(
+        state_of(cluster),
+        state,
+        "after all nodes were killed and started"
+    );
     let second = run(&["fork", saved]);
-    assert!(second.status.code() == Some(4) && text(&second).contains("the fork needs its name"), "{}", text(&second));
+    assert!(
+        second.status.code() == Some(4) && text(&second).contains("the fork needs its name"),
+        "{}",
+        text(&second)
+    );
     state
 }
 
 fn a_fork_has_the_saved_state(cluster: &Kept, saved: &str, state: &str) {
     let began = jiff::Timestamp::now();
-    succeeds(&["fork", saved, "--kubeconfig", &format!("{saved}/kubeconfig")]);
-    let leases = cluster.script("kubectl -n kube-node-lease get leases -o 'jsonpath={..renewTime}'");
-    let renewed = leases.split_whitespace().filter(|time| time.parse::<jiff::Timestamp>().expect("a time") > began);
+    succeeds(&[
+        "fork",
+        saved,
+        "--kubeconfig",
+        &format!("{saved}/kubeconfig"),
+    ]);
+    let leases =
+        cluster.script("kubectl -n kube-node-lease get leases -o 'jsonpath={..renewTime}'");
+    let renewed = leases
+        .split_whitespace()
+        .filter(|time| time.parse::<jiff::Timestamp>().expect("a time") > began);
     assert_eq!(renewed.count(), 4, "each kubelet runs: {leases}");
     let dns = cluster.script("kubectl -n kube-system get pods -l k8s-app=kube-dns -o 'jsonpath={..containerStatuses[0].ready}'");
     assert_eq!(dns.trim(), "true true");
@@ -312,37 +537,67 @@ fn a_fork_has_the_saved_state(cluster: &Kept, saved: &str, state: &str) {
 #[ignore = "needs an engine and joinder's images"]
 fn a_signal_at_any_time_leaves_nothing() {
     // While nodes are made, while kubeadm init runs, while nodes join.
-    for (seconds, signal, code) in [(0.6, Signal::SIGINT, 130), (4.0, Signal::SIGTERM, 143), (14.0, Signal::SIGINT, 130)] {
+    for (seconds, signal, code) in [
+        (0.6, Signal::SIGINT, 130),
+        (4.0, Signal::SIGTERM, 143),
+        (14.0, Signal::SIGINT, 130),
+    ] {
         let dir = tempfile::tempdir().expect("a folder");
         let dir_arg = dir.path().display().to_string();
-        let mut child =
-            joinder(&["run", "workflows/join/parallel.yaml", "--name", "real-s", "--artifacts", &dir_arg]).spawn().expect("starts");
+        let mut child = joinder(&[
+            "run",
+            "workflows/join/parallel.yaml",
+            "--name",
+            "real-s",
+            "--artifacts",
+            &dir_arg,
+        ])
+        .spawn()
+        .expect("starts");
         std::thread::sleep(Duration::from_secs_f64(seconds));
-        kill(Pid::from_raw(i32::try_from(child.id()).expect("a pid")), signal).expect("sent");
+        kill(
+            Pid::from_raw(i32::try_from(child.id()).expect("a pid")),
+            signal,
+        )
+        .expect("sent");
         let status = child.wait().expect("ends");
         assert_eq!(status.code(), Some(code), "after {seconds} s");
         assert_eq!(left("real-s"), [""; 0], "after {seconds} s");
-        assert_eq!(events(dir.path()).last().map(|e| e["exit"].clone()), Some(code.into()));
+        assert_eq!(
+            events(dir.path()).last().map(|e| e["exit"].clone()),
+            Some(code.into())
+        );
     }
 }
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn two_runs_side_by_side_do_not_touch_each_other() {
-    let dirs: Vec<_> = (0..2).map(|_| tempfile::tempdir().expect("a folder")).collect();
+    let dirs: Vec<_> = (0..2)
+        .map(|_| tempfile::tempdir().expect("a folder"))
+        .collect();
     let children: Vec<_> = ["real-a", "real-b"]
         .iter()
         .zip(&dirs)
         .map(|(name, dir)| {
-            joinder(&["run", "workflows/join/single.yaml", "--name", name, "--artifacts", &dir.path().display().to_string()])
-                .spawn()
-                .expect("starts")
+            joinder(&[
+                "run",
+                "workflows/join/single.yaml",
+                "--name",
+                name,
+                "--artifacts",
+                &dir.path().display().to_string(),
+            ])
+            .spawn()
+            .expect("starts")
         })
         .collect();
     for (mut child, dir) in children.into_iter().zip(&dirs) {
         assert_eq!(child.wait().expect("ends").code(), Some(0));
         // invariants belong to no task, and their index is 0
-        let expected = |e: &&serde_json::Value| e["type"] == "judged" && e["index"] != 0 && e["judgement"]["verdict"] == "pass";
+        let expected = |e: &&serde_json::Value| {
+            e["type"] == "judged" && e["index"] != 0 && e["judgement"]["verdict"] == "pass"
+        };
         assert_eq!(events(dir.path()).iter().filter(expected).count(), 2);
     }
     assert_eq!((left("real-a"), left("real-b")), (Vec::new(), Vec::new()));
@@ -354,9 +609,18 @@ fn a_binary_of_ones_own_is_what_runs() {
     let dir = tempfile::tempdir().expect("a folder");
     // joinder itself stands in for a kubeadm: it knows no `init`, and says so.
     let own = binary().display().to_string();
-    let output = workflow(Path::new("workflows/join/single.yaml"), "real-o", dir.path(), &["--kubeadm", &own]);
+    let output = workflow(
+        Path::new("workflows/join/single.yaml"),
+        "real-o",
+        dir.path(),
+        &["--kubeadm", &own],
+    );
     assert_eq!(output.status.code(), Some(100), "{}", text(&output));
-    assert!(text(&output).contains("kubeadm init failed on real-o-control-plane-1"), "{}", text(&output));
+    assert!(
+        text(&output).contains("kubeadm init failed on real-o-control-plane-1"),
+        "{}",
+        text(&output)
+    );
     assert_eq!(left("real-o"), [""; 0]);
 }
 
@@ -376,7 +640,11 @@ fn secrets(cluster: &Kept, nodes: usize) -> BTreeSet<String> {
             if line.starts_with("-----") {
                 certificate = line == "-----BEGIN CERTIFICATE-----";
             }
-            let word = line.split_whitespace().next_back().unwrap_or_default().trim_matches('"');
+            let word = line
+                .split_whitespace()
+                .next_back()
+                .unwrap_or_default()
+                .trim_matches('"');
             if !certificate && !line.starts_with("-----") && word.len() >= 20 {
                 // of a long one, what is in the middle: its beginning is the same for all
                 let from = word.len() / 2 - (word.len() / 2).min(40);
@@ -391,12 +659,16 @@ fn secrets(cluster: &Kept, nodes: usize) -> BTreeSet<String> {
 fn holders(dir: &Path, words: &BTreeSet<String>) -> BTreeSet<PathBuf> {
     let (mut open, mut found) = (vec![dir.to_owned()], BTreeSet::new());
     while let Some(dir) = open.pop() {
-        for entry in std::fs::read_dir(&dir).expect("a folder").map(|e| e.expect("an entry")) {
+        for entry in std::fs::read_dir(&dir)
+            .expect("a folder")
+            .map(|e| e.expect("an entry"))
+        {
             if entry.file_type().expect("a kind").is_dir() {
                 open.push(entry.path());
                 continue;
             }
-            let text = String::from_utf8_lossy(&std::fs::read(entry.path()).expect("read")).into_owned();
+            let text =
+                String::from_utf8_lossy(&std::fs::read(entry.path()).expect("read")).into_owned();
             if words.iter().any(|word| text.contains(word.as_str())) {
                 found.insert(entry.path());
             }
@@ -407,22 +679,72 @@ fn holders(dir: &Path, words: &BTreeSet<String>) -> BTreeSet<PathBuf> {
 
 fn no_artifact_holds_a_secret(cluster: &Kept, artifacts: &Path, secrets: &BTreeSet<String>) {
     // an attached cluster's secrets are not known: they are told by their shape
-    succeeds(&["export", "logs", "--name", cluster.0, &artifacts.join("exported").display().to_string()]);
-    assert!(secrets.len() > 100 && secrets.iter().any(|s| s.contains('.')), "{} secrets", secrets.len());
-    assert_eq!(holders(artifacts, secrets), BTreeSet::from([artifacts.join("kubeconfig")]), "the kubeconfig is the one exception");
-    assert!(holders(artifacts, &BTreeSet::from([cluster.first()])).len() > 10, "the search finds what is there");
+    succeeds(&[
+        "export",
+        "logs",
+        "--name",
+        cluster.0,
+        &artifacts.join("exported").display().to_string(),
+    ]);
+    assert!(
+        secrets.len() > 100 && secrets.iter().any(|s| s.contains('.')),
+        "{} secrets",
+        secrets.len()
+    );
+    assert_eq!(
+        holders(artifacts, secrets),
+        BTreeSet::from([artifacts.join("kubeconfig")]),
+        "the kubeconfig is the one exception"
+    );
+    assert!(
+        holders(artifacts, &BTreeSet::from([cluster.first()])).len() > 10,
+        "the search finds what is there"
+    );
 }
 
-fn the_kubeconfig_goes_with_the_cluster(cluster: &Kept, artifacts: &Path, secrets: &BTreeSet<String>) {
+fn the_kubeconfig_goes_with_the_cluster(
+    cluster: &Kept,
+    artifacts: &Path,
+    secrets: &BTreeSet<String>,
+) {
     use std::os::unix::fs::PermissionsExt;
     let (kept, own) = (artifacts.join("kubeconfig"), artifacts.join("config"));
     let own_arg = own.display().to_string();
-    assert_eq!(std::fs::metadata(&kept).expect("kept").permissions().mode() & 0o777, 0o600);
-    succeeds(&["export", "kubeconfig", "--name", cluster.0, "--kubeconfig", &own_arg]);
-    assert!(std::fs::read_to_string(&own).expect("read").contains("current-context: joinder-real-k"));
-    let said = succeeds(&["delete", "cluster", "--name", cluster.0, "--kubeconfig", &own_arg]);
-    assert!(!kept.exists() && said.contains(&format!("file {}", kept.display())), "{said}");
-    assert!(!std::fs::read_to_string(&own).expect("read").contains("real-k"), "its entries are gone");
+    assert_eq!(
+        std::fs::metadata(&kept).expect("kept").permissions().mode() & 0o777,
+        0o600
+    );
+    succeeds(&[
+        "export",
+        "kubeconfig",
+        "--name",
+        cluster.0,
+        "--kubeconfig",
+        &own_arg,
+    ]);
+    assert!(
+        std::fs::read_to_string(&own)
+            .expect("read")
+            .contains("current-context: joinder-real-k")
+    );
+    let said = succeeds(&[
+        "delete",
+        "cluster",
+        "--name",
+        cluster.0,
+        "--kubeconfig",
+        &own_arg,
+    ]);
+    assert!(
+        !kept.exists() && said.contains(&format!("file {}", kept.display())),
+        "{said}"
+    );
+    assert!(
+        !std::fs::read_to_string(&own)
+            .expect("read")
+            .contains("real-k"),
+        "its entries are gone"
+    );
     assert_eq!(holders(artifacts, secrets), BTreeSet::new());
 }
 
@@ -431,12 +753,21 @@ fn the_kubeconfig_goes_with_the_cluster(cluster: &Kept, artifacts: &Path, secret
 fn the_doctor_finds_a_machine_fit_on_which_the_other_tests_pass() {
     let output = run(&["doctor", "-o", "json"]);
     let told: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
-    assert_eq!((output.status.code(), &told["ok"]), (Some(0), &true.into()), "{told:#}");
-    let verdict =
-        |name: &str| told["checks"].as_array().and_then(|all| all.iter().find(|c| c["name"] == name)).map(|c| c["verdict"].clone());
+    assert_eq!(
+        (output.status.code(), &told["ok"]),
+        (Some(0), &true.into()),
+        "{told:#}"
+    );
+    let verdict = |name: &str| {
+        told["checks"]
+            .as_array()
+            .and_then(|all| all.iter().find(|c| c["name"] == name))
+            .map(|c| c["verdict"].clone())
+    };
     for name in ["engine", "/dev/kmsg", "images"] {
         assert_eq!(verdict(name), Some("ok".into()), "{told:#}");
     }
-    let version: serde_json::Value = serde_json::from_slice(&run(&["version", "-o", "json"]).stdout).expect("JSON");
+    let version: serde_json::Value =
+        serde_json::from_slice(&run(&["version", "-o", "json"]).stdout).expect("JSON");
     assert!(version["engine"]["api"].is_string(), "{version:#}");
 }

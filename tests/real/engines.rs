@@ -16,11 +16,19 @@ fn create_with_16_inotify_instances(cluster: &str, dir: &Path, skip_preflight: &
     let limit = dir.join("limit");
     fs::write(&limit, "16").expect("written");
 
-    let script = "mount --bind \"$1\" /proc/sys/fs/inotify/max_user_instances && shift && exec \"$@\"";
+    let script =
+        "mount --bind \"$1\" /proc/sys/fs/inotify/max_user_instances && shift && exec \"$@\"";
     Command::new("unshare")
         .args(["--mount", "sh", "-c", script, "-"])
         .args([&limit, &binary()])
-        .args(["create", "cluster", "--nodes-only", "--name", cluster, "--artifacts"])
+        .args([
+            "create",
+            "cluster",
+            "--nodes-only",
+            "--name",
+            cluster,
+            "--artifacts",
+        ])
         .arg(dir)
         .env("JOINDER_SKIP_PREFLIGHT", skip_preflight)
         .output()
@@ -38,28 +46,51 @@ fn too_few_inotify_instances_stop_the_creation_unless_the_user_insists() {
     let forced = create_with_16_inotify_instances(cluster, dir.path(), "1");
     run(&["delete", "cluster", "--name", cluster]);
 
-    assert_eq!((refused.status.code(), left_after_refusal), (Some(4), Vec::new()), "{}", text(&refused));
+    assert_eq!(
+        (refused.status.code(), left_after_refusal),
+        (Some(4), Vec::new()),
+        "{}",
+        text(&refused)
+    );
     assert!(text(&refused).contains(fix), "{}", text(&refused));
 
     assert_eq!(forced.status.code(), Some(0), "{}", text(&forced));
     let events = fs::read_to_string(dir.path().join("events.jsonl")).expect("written");
     let warning = events.find(fix);
-    assert!(warning.is_some() && warning < events.find(r#""type":"worked""#), "{}", text(&forced));
+    assert!(
+        warning.is_some() && warning < events.find(r#""type":"worked""#),
+        "{}",
+        text(&forced)
+    );
 }
 
 /// Writes a program that prints nothing and needs this version of glibc, whether that exists or not.
 fn program_for_glibc(version: &str, dir: &Path) -> Overrides {
     let (source, program) = (dir.join("main.c"), dir.join(version));
     fs::write(&source, "int main(void) { return 0; }").expect("written");
-    assert!(Command::new("cc").arg(&source).arg("-o").arg(&program).status().expect("cc starts").success());
+    assert!(
+        Command::new("cc")
+            .arg(&source)
+            .arg("-o")
+            .arg(&program)
+            .status()
+            .expect("cc starts")
+            .success()
+    );
 
     // the version of `__libc_start_main`
     let mut bytes = fs::read(&program).expect("read");
-    let start = bytes.windows(version.len()).position(|window| window == b"GLIBC_2.34").expect("linked with glibc 2.34 or newer");
+    let start = bytes
+        .windows(version.len())
+        .position(|window| window == b"GLIBC_2.34")
+        .expect("linked with glibc 2.34 or newer");
     bytes[start..start + version.len()].copy_from_slice(version.as_bytes());
     fs::write(&program, bytes).expect("written");
 
-    Overrides { joinder: Some(program), ..Overrides::default() }
+    Overrides {
+        joinder: Some(program),
+        ..Overrides::default()
+    }
 }
 
 #[test]
@@ -74,12 +105,25 @@ fn a_program_that_needs_a_newer_glibc_than_the_image_has_is_refused() {
             let labels = label::common(cluster, cluster, Lifetime::Process);
             let program = program_for_glibc(version, dir.path());
 
-            check_agent_starts(&engine, find::reference(&images[0]), &program, labels, &CancellationToken::new()).await
+            check_agent_starts(
+                &engine,
+                find::reference(&images[0]),
+                &program,
+                labels,
+                &CancellationToken::new(),
+            )
+            .await
         })
     });
 
     usual.expect("it starts");
-    let Err(NodeError::Linking(error)) = newer else { panic!("{newer:?}") };
-    assert!(error.to_string().contains("`GLIBC_9.99' not found") && error.to_string().contains("+crt-static"), "{error}");
+    let Err(NodeError::Linking(error)) = newer else {
+        panic!("{newer:?}")
+    };
+    assert!(
+        error.to_string().contains("`GLIBC_9.99' not found")
+            && error.to_string().contains("+crt-static"),
+        "{error}"
+    );
     assert_eq!(left(cluster), [""; 0]);
 }

@@ -11,11 +11,23 @@ const NAME: &str = "real-etcd-kept";
 #[ignore = "needs an engine and joinder's images"]
 fn one_member_grows_to_three_by_way_of_learners() {
     let dir = tempfile::tempdir().expect("a folder");
-    let said = text(&workflow(Path::new("workflows/etcd/grow.yaml"), "real-etcd-grow", dir.path(), &[]));
+    let said = text(&workflow(
+        Path::new("workflows/etcd/grow.yaml"),
+        "real-etcd-grow",
+        dir.path(),
+        &[],
+    ));
     // a time may be inconclusive on a busy machine, the members may not
-    assert!(said.contains("result       tasks 9 passed") && !said.contains("FAIL "), "{said}");
+    assert!(
+        said.contains("result       tasks 9 passed") && !said.contains("FAIL "),
+        "{said}"
+    );
     let events = std::fs::read_to_string(dir.path().join("events.jsonl")).expect("kept");
-    for word in ["\"word\":\"published\"", "\"moment\":\"promoted\"", "\"type\":\"metrics\""] {
+    for word in [
+        "\"word\":\"published\"",
+        "\"moment\":\"promoted\"",
+        "\"type\":\"metrics\"",
+    ] {
         assert!(events.contains(word), "{word} is in no event");
     }
 }
@@ -30,12 +42,30 @@ fn a_cluster_that_is_kept_is_found_and_used_and_removed() {
         .expect("written");
     let output = workflow(&file, NAME, dir.path(), &["--retain"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-    let members = succeeds(&["exec", "--name", NAME, "first", "--", "etcdctl", "member", "list"]);
-    assert_eq!(members.lines().filter(|line| line.contains(", started, ")).count(), 3, "{members}");
-    assert!(succeeds(&["get", "nodes", "--name", NAME, "-o", "wide"]).contains("real-etcd-kept-etcd-3"));
+    let members = succeeds(&[
+        "exec", "--name", NAME, "first", "--", "etcdctl", "member", "list",
+    ]);
+    assert_eq!(
+        members
+            .lines()
+            .filter(|line| line.contains(", started, "))
+            .count(),
+        3,
+        "{members}"
+    );
+    assert!(
+        succeeds(&["get", "nodes", "--name", NAME, "-o", "wide"]).contains("real-etcd-kept-etcd-3")
+    );
     let logs = dir.path().join("logs");
-    succeeds(&["export", "logs", "--name", NAME, logs.to_str().expect("a path")]);
-    let log = std::fs::read_to_string(logs.join("real-etcd-kept-etcd-2/etcd/etcd.log")).expect("etcd's log");
+    succeeds(&[
+        "export",
+        "logs",
+        "--name",
+        NAME,
+        logs.to_str().expect("a path"),
+    ]);
+    let log = std::fs::read_to_string(logs.join("real-etcd-kept-etcd-2/etcd/etcd.log"))
+        .expect("etcd's log");
     assert!(log.contains("ready to serve client requests"), "{log}");
     let none = run(&["get", "kubeconfig", "--name", NAME]);
     assert_eq!(none.status.code(), Some(4));

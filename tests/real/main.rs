@@ -26,13 +26,20 @@ use joinder::engine::label;
 
 /// The program under test: a release build where `JOINDER_BIN` names one, since it is what is copied into nodes; else cargo's own.
 fn binary() -> PathBuf {
-    std::env::var("JOINDER_BIN").map_or_else(|_| env!("CARGO_BIN_EXE_joinder").into(), PathBuf::from)
+    std::env::var("JOINDER_BIN")
+        .map_or_else(|_| env!("CARGO_BIN_EXE_joinder").into(), PathBuf::from)
 }
 
 fn joinder(args: &[&str]) -> Command {
     let mut command = Command::new(binary());
     // `create cluster` changes the user's kubeconfig
-    command.args(args).current_dir(env!("CARGO_MANIFEST_DIR")).env("KUBECONFIG", env!("CARGO_TARGET_TMPDIR").to_owned() + "/kubeconfig");
+    command
+        .args(args)
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .env(
+            "KUBECONFIG",
+            env!("CARGO_TARGET_TMPDIR").to_owned() + "/kubeconfig",
+        );
     command
 }
 
@@ -41,7 +48,11 @@ fn run(args: &[&str]) -> Output {
 }
 
 fn text(output: &Output) -> String {
-    format!("{}\n{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
+    format!(
+        "{}\n{}",
+        String::from_utf8_lossy(&output.stdout),
+        String::from_utf8_lossy(&output.stderr)
+    )
 }
 
 fn succeeds(args: &[&str]) -> String {
@@ -52,11 +63,21 @@ fn succeeds(args: &[&str]) -> String {
 
 /// Runs a workflow, with its artifacts in `dir`.
 fn workflow(file: &Path, name: &str, dir: &Path, more: &[&str]) -> Output {
-    joinder(&["run", "--name", name]).args(more).arg("--artifacts").arg(dir).arg(file).output().expect("joinder starts")
+    joinder(&["run", "--name", name])
+        .args(more)
+        .arg("--artifacts")
+        .arg(dir)
+        .arg(file)
+        .output()
+        .expect("joinder starts")
 }
 
 fn block_on<T>(work: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime").block_on(work)
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .expect("a runtime")
+        .block_on(work)
 }
 
 async fn engine() -> DockerEngine {
@@ -68,9 +89,24 @@ fn left(cluster: &str) -> Vec<String> {
     let labels = [format!("{}={cluster}", label::CLUSTER)];
     block_on(async {
         let engine = engine().await;
-        let containers = engine.containers(&labels).await.expect("listed").into_iter().map(|c| c.name);
-        let volumes = engine.volumes(&labels).await.expect("listed").into_iter().map(|v| v.name);
-        let networks = engine.networks(&labels).await.expect("listed").into_iter().map(|n| n.name);
+        let containers = engine
+            .containers(&labels)
+            .await
+            .expect("listed")
+            .into_iter()
+            .map(|c| c.name);
+        let volumes = engine
+            .volumes(&labels)
+            .await
+            .expect("listed")
+            .into_iter()
+            .map(|v| v.name);
+        let networks = engine
+            .networks(&labels)
+            .await
+            .expect("listed")
+            .into_iter()
+            .map(|n| n.name);
         containers.chain(volumes).chain(networks).collect()
     })
 }

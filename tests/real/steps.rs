@@ -76,18 +76,33 @@ fn every_step_does_what_it_says_on_a_real_cluster() {
     let tree = dir.path().join("tree");
     std::fs::create_dir(&tree).expect("made");
     std::fs::write(tree.join("run.sh"), "#!/bin/sh\necho it runs\n").expect("written");
-    std::fs::set_permissions(tree.join("run.sh"), std::fs::Permissions::from_mode(0o751)).expect("set");
+    std::fs::set_permissions(tree.join("run.sh"), std::fs::Permissions::from_mode(0o751))
+        .expect("set");
     symlink("run.sh", tree.join("link")).expect("linked");
     let file = dir.path().join("steps.yaml");
-    std::fs::write(&file, WORKFLOW.replace("DIR", &dir.path().display().to_string())).expect("written");
+    std::fs::write(
+        &file,
+        WORKFLOW.replace("DIR", &dir.path().display().to_string()),
+    )
+    .expect("written");
 
     let output = workflow(&file, NAME, &dir.path().join("artifacts"), &[]);
     let said = text(&output);
     // Twenty steps on one disk: a promotion after them may be inconclusive for its noise, and for nothing else.
-    let doubts: Vec<&str> = said.lines().filter(|line| line.starts_with("INCONCLUSIVE")).collect();
-    let noise = |line: &&str| line.contains("the disk was slow before anything was done") || line.contains("could not be taken in time");
+    let doubts: Vec<&str> = said
+        .lines()
+        .filter(|line| line.starts_with("INCONCLUSIVE"))
+        .collect();
+    let noise = |line: &&str| {
+        line.contains("the disk was slow before anything was done")
+            || line.contains("could not be taken in time")
+    };
     assert!(doubts.iter().all(noise), "{said}");
-    assert_eq!(output.status.code(), Some(if doubts.is_empty() { 0 } else { 102 }), "{said}");
+    assert_eq!(
+        output.status.code(),
+        Some(if doubts.is_empty() { 0 } else { 102 }),
+        "{said}"
+    );
     assert_eq!(left(NAME), [""; 0]);
     for words in [
         "sh left processes running, which joinder killed",
@@ -100,10 +115,27 @@ fn every_step_does_what_it_says_on_a_real_cluster() {
         assert!(said.contains(words), "{words}:\n{said}");
     }
     let back = dir.path().join("back");
-    assert_eq!(std::fs::metadata(back.join("run.sh")).expect("copied").permissions().mode() & 0o777, 0o751);
-    assert_eq!(std::fs::read_link(back.join("link")).expect("a link"), Path::new("run.sh"));
-    assert!(dir.path().join("logs/real-steps-control-plane-1/kubelet.log").exists());
-    assert!(!dir.path().join("logs/real-steps-control-plane-2").exists(), "it has left");
+    assert_eq!(
+        std::fs::metadata(back.join("run.sh"))
+            .expect("copied")
+            .permissions()
+            .mode()
+            & 0o777,
+        0o751
+    );
+    assert_eq!(
+        std::fs::read_link(back.join("link")).expect("a link"),
+        Path::new("run.sh")
+    );
+    assert!(
+        dir.path()
+            .join("logs/real-steps-control-plane-1/kubelet.log")
+            .exists()
+    );
+    assert!(
+        !dir.path().join("logs/real-steps-control-plane-2").exists(),
+        "it has left"
+    );
 }
 
 /// In parallel, because both mostly wait for the kubelet.
@@ -117,11 +149,27 @@ fn one_control_plane_is_upgraded_and_another_is_restored() {
         std::fs::write(&file, [head, tasks].concat()).expect("written");
         let output = workflow(&file, name, &dir.path().join("artifacts"), &[]);
         let said = text(&output);
-        assert!(output.status.success() && wanted.iter().all(|words| said.contains(words)), "{wanted:?}:\n{said}");
+        assert!(
+            output.status.success() && wanted.iter().all(|words| said.contains(words)),
+            "{wanted:?}:\n{said}"
+        );
         assert_eq!(left(name), [""; 0]);
     };
     std::thread::scope(|scope| {
-        scope.spawn(|| passes("real-up", UPGRADE, [", etcd 3.7.4-0", "real-up-control-plane-1 runs 3.6.16"]));
-        passes("real-back", RESTORE, ["cannot restore real-back-control-plane-1: ", "in addition, the restore has undone"]);
+        scope.spawn(|| {
+            passes(
+                "real-up",
+                UPGRADE,
+                [", etcd 3.7.4-0", "real-up-control-plane-1 runs 3.6.16"],
+            )
+        });
+        passes(
+            "real-back",
+            RESTORE,
+            [
+                "cannot restore real-back-control-plane-1: ",
+                "in addition, the restore has undone",
+            ],
+        );
     });
 }

@@ -16,24 +16,55 @@ use sha2::{Digest, Sha256};
 /// A node image to take an upgrade out of, of another version than the default one where there is one, and its version.
 async fn source(engine: &DockerEngine) -> (String, String) {
     let all = find::node_images(engine).await.expect("listed");
-    let version = |image: &joinder::engine::Image| image.labels.get(label::KUBERNETES).cloned().unwrap_or_default();
-    let image = all.iter().find(|image| version(image) != KUBERNETES).or(all.first()).expect("a node image");
+    let version = |image: &joinder::engine::Image| {
+        image
+            .labels
+            .get(label::KUBERNETES)
+            .cloned()
+            .unwrap_or_default()
+    };
+    let image = all
+        .iter()
+        .find(|image| version(image) != KUBERNETES)
+        .or(all.first())
+        .expect("a node image");
     (find::reference(image).to_owned(), version(image))
 }
 
 /// What builds have left in the engine.
 async fn left(engine: &DockerEngine) -> Vec<String> {
     let build = [format!("{}=build", label::ROLE)];
-    let containers = engine.containers(&build).await.expect("listed").into_iter().map(|c| c.name);
-    let mut images = engine.images(&[label::VARIANT.to_owned()]).await.expect("listed");
+    let containers = engine
+        .containers(&build)
+        .await
+        .expect("listed")
+        .into_iter()
+        .map(|c| c.name);
+    let mut images = engine
+        .images(&[label::VARIANT.to_owned()])
+        .await
+        .expect("listed");
     images.retain(|image| image.tags.is_empty());
-    containers.chain(images.into_iter().map(|image| image.id)).collect()
+    containers
+        .chain(images.into_iter().map(|image| image.id))
+        .collect()
 }
 
 fn command(image: &str, source: &str, files: &Path, home: &Path) -> Command {
     let mut command = Command::new(binary());
-    command.args(["build", "node-image-variant", "--image", image, "--with-upgrade-artifacts"]).arg(format!("image:{source}"));
-    command.arg("--with-path").arg(format!("{}:/kinder/files", files.display())).env("XDG_CACHE_HOME", home);
+    command
+        .args([
+            "build",
+            "node-image-variant",
+            "--image",
+            image,
+            "--with-upgrade-artifacts",
+        ])
+        .arg(format!("image:{source}"));
+    command
+        .arg("--with-path")
+        .arg(format!("{}:/kinder/files", files.display()))
+        .env("XDG_CACHE_HOME", home);
     command
 }
 
@@ -45,7 +76,11 @@ async fn listing(engine: &DockerEngine, container: &str, path: &str) -> Vec<(Str
     let entries = archive.entries().expect("a tar").map(|entry| {
         let entry = entry.expect("one");
         let mode = entry.header().mode().expect("a mode") & 0o777;
-        (entry.path().expect("a path").display().to_string(), mode, entry.size())
+        (
+            entry.path().expect("a path").display().to_string(),
+            mode,
+            entry.size(),
+        )
     });
     entries.collect()
 }
@@ -63,10 +98,23 @@ fn small_image(path: &Path) -> String {
         tar.into_inner().expect("finished")
     };
     let layer = tar(&[("hello", b"hello")]);
-    let rootfs = format!(r#"{{"type":"layers","diff_ids":["sha256:{}"]}}"#, digest(&layer));
-    let config = format!(r#"{{"architecture":"amd64","os":"linux","config":{{}},"rootfs":{rootfs}}}"#);
-    let manifest = br#"[{"Config":"config.json","RepoTags":["example.com/small:1"],"Layers":["layer.tar"]}]"#;
-    std::fs::write(path, tar(&[("config.json", config.as_bytes()), ("layer.tar", &layer), ("manifest.json", manifest)])).expect("written");
+    let rootfs = format!(
+        r#"{{"type":"layers","diff_ids":["sha256:{}"]}}"#,
+        digest(&layer)
+    );
+    let config =
+        format!(r#"{{"architecture":"amd64","os":"linux","config":{{}},"rootfs":{rootfs}}}"#);
+    let manifest =
+        br#"[{"Config":"config.json","RepoTags":["example.com/small:1"],"Layers":["layer.tar"]}]"#;
+    std::fs::write(
+        path,
+        tar(&[
+            ("config.json", config.as_bytes()),
+            ("layer.tar", &layer),
+            ("manifest.json", manifest),
+        ]),
+    )
+    .expect("written");
     digest(config.as_bytes())
 }
 
@@ -79,48 +127,98 @@ async fn text(engine: &DockerEngine, container: &str, path: &str) -> String {
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn a_variant_has_its_upgrade_at_kinders_paths_and_all_else_of_its_base() {
-    let (dir, name) = (tempfile::tempdir().expect("a folder"), format!("joinder/node:variant-test-{}", std::process::id()));
+    let (dir, name) = (
+        tempfile::tempdir().expect("a folder"),
+        format!("joinder/node:variant-test-{}", std::process::id()),
+    );
     let files = dir.path().join("files");
     std::fs::create_dir(&files).expect("made");
     std::fs::write(files.join("note"), "hello").expect("written");
     let (source, version) = block_on(async { source(&engine().await).await });
     let archive = dir.path().join("small.tar");
     let digest = small_image(&archive);
-    let output = command(&name, &source, &files, dir.path()).arg("--with-images").arg(&archive).output().expect("it starts");
+    let output = command(&name, &source, &files, dir.path())
+        .arg("--with-images")
+        .arg(&archive)
+        .output()
+        .expect("it starts");
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(0), "{said}");
     block_on(async {
         let engine = engine().await;
         let image = engine.image(&name).await.expect("asked").expect("there");
-        assert_eq!(image.labels[label::KUBERNETES], KUBERNETES, "what runs is the base's");
+        assert_eq!(
+            image.labels[label::KUBERNETES],
+            KUBERNETES,
+            "what runs is the base's"
+        );
         let all = find::node_images(&engine).await.expect("listed");
-        assert!(!all.iter().any(|known| known.id == image.id), "no variant is chosen by its version");
+        assert!(
+            !all.iter().any(|known| known.id == image.id),
+            "no variant is chosen by its version"
+        );
         let container = format!("joinder-variant-test-{}", std::process::id());
-        engine.create(&ContainerSpec { name: container.clone(), image: name.clone(), ..ContainerSpec::default() }).await.expect("made");
+        engine
+            .create(&ContainerSpec {
+                name: container.clone(),
+                image: name.clone(),
+                ..ContainerSpec::default()
+            })
+            .await
+            .expect("made");
         let version_file = text(&engine, &container, "/kinder/upgrade/version").await;
         let base = text(&engine, &container, "/kind/version").await;
         let note = text(&engine, &container, "/kinder/files/note").await;
-        let stored = text(&engine, &container, &format!("/kind/store/io.containerd.content.v1.content/blobs/sha256/{digest}")).await;
+        let stored = text(
+            &engine,
+            &container,
+            &format!("/kind/store/io.containerd.content.v1.content/blobs/sha256/{digest}"),
+        )
+        .await;
         let there = listing(&engine, &container, &format!("/kinder/upgrade/{version}")).await;
         engine.remove(&container).await.expect("removed");
         engine.remove_image(&name).await.expect("removed");
-        assert!(stored.contains("diff_ids"), "the image is in the store: {stored}");
-        assert_eq!((version_file, base, note.as_str()), (format!("{version}\n"), format!("{KUBERNETES}\n"), "hello"));
-        for (file, mode) in
-            [("kubeadm", 0o755), ("kubelet", 0o755), ("kubectl", 0o755), ("kube-apiserver.tar", 0o644), ("coredns.tar", 0o644)]
-        {
-            let found = there.iter().find(|(path, ..)| *path == format!("{version}/{file}"));
-            assert!(found.is_some_and(|(_, found, size)| *found == mode && *size > 1 << 20), "{file}: {found:?}");
+        assert!(
+            stored.contains("diff_ids"),
+            "the image is in the store: {stored}"
+        );
+        assert_eq!(
+            (version_file, base, note.as_str()),
+            (format!("{version}\n"), format!("{KUBERNETES}\n"), "hello")
+        );
+        for (file, mode) in [
+            ("kubeadm", 0o755),
+            ("kubelet", 0o755),
+            ("kubectl", 0o755),
+            ("kube-apiserver.tar", 0o644),
+            ("coredns.tar", 0o644),
+        ] {
+            let found = there
+                .iter()
+                .find(|(path, ..)| *path == format!("{version}/{file}"));
+            assert!(
+                found.is_some_and(|(_, found, size)| *found == mode && *size > 1 << 20),
+                "{file}: {found:?}"
+            );
         }
         assert_eq!(left(&engine).await, [""; 0]);
     });
-    assert_eq!(std::fs::read_dir(dir.path().join("joinder/image")).expect("a cache").count(), 1, "only the locks");
+    assert_eq!(
+        std::fs::read_dir(dir.path().join("joinder/image"))
+            .expect("a cache")
+            .count(),
+        1,
+        "only the locks"
+    );
 }
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
 fn a_signal_ends_a_build_and_leaves_nothing() {
-    let (dir, name) = (tempfile::tempdir().expect("a folder"), format!("joinder/node:variant-stop-{}", std::process::id()));
+    let (dir, name) = (
+        tempfile::tempdir().expect("a folder"),
+        format!("joinder/node:variant-stop-{}", std::process::id()),
+    );
     let (source, _) = block_on(async { source(&engine().await).await });
     let mut command = command(&name, &source, dir.path(), dir.path());
     let mut child = command.stderr(Stdio::piped()).spawn().expect("it starts");
@@ -129,7 +227,11 @@ fn a_signal_ends_a_build_and_leaves_nothing() {
     while !said.contains("taking files out of it") {
         assert!(lines.read_line(&mut said).expect("read") > 0, "{said}");
     }
-    kill(Pid::from_raw(i32::try_from(child.id()).expect("an id")), Signal::SIGINT).expect("sent");
+    kill(
+        Pid::from_raw(i32::try_from(child.id()).expect("an id")),
+        Signal::SIGINT,
+    )
+    .expect("sent");
     lines.read_to_string(&mut said).expect("read");
     assert_eq!(child.wait().expect("it ends").code(), Some(130), "{said}");
     block_on(async {
@@ -137,5 +239,11 @@ fn a_signal_ends_a_build_and_leaves_nothing() {
         assert_eq!(engine.image(&name).await.expect("asked"), None);
         assert_eq!(left(&engine).await, [""; 0], "{said}");
     });
-    assert_eq!(std::fs::read_dir(dir.path().join("joinder/image")).expect("a cache").count(), 1, "only the locks");
+    assert_eq!(
+        std::fs::read_dir(dir.path().join("joinder/image"))
+            .expect("a cache")
+            .count(),
+        1,
+        "only the locks"
+    );
 }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use etcd_client::{Certificate, ConnectOptions, GetOptions, Identity, MemberAddOptions, ResponseHeader, TlsOptions};
+use etcd_client::{
+    Certificate, ConnectOptions, GetOptions, Identity, MemberAddOptions, ResponseHeader, TlsOptions,
+};
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 
@@ -54,11 +56,22 @@ impl Credentials {
         let read = |file: &str| std::fs::read(file).map_err(|e| format!("{file}: {e}"));
         let (pem, key_pem) = (read(ca)?, read(key)?);
         if let Some(cert) = cert {
-            return Ok(Self { ca: pem, cert: read(cert)?, key: key_pem });
+            return Ok(Self {
+                ca: pem,
+                cert: read(cert)?,
+                key: key_pem,
+            });
         }
-        let authority = Authority::read(&String::from_utf8_lossy(&pem), &key_pem).map_err(|e| format!("{key}: {e}"))?;
-        let issued = authority.issue(&Leaf::new(NAME, Usage::Client)).map_err(|e| e.to_string())?;
-        Ok(Self { ca: pem, cert: issued.cert.into(), key: issued.key.into() })
+        let authority = Authority::read(&String::from_utf8_lossy(&pem), &key_pem)
+            .map_err(|e| format!("{key}: {e}"))?;
+        let issued = authority
+            .issue(&Leaf::new(NAME, Usage::Client))
+            .map_err(|e| e.to_string())?;
+        Ok(Self {
+            ca: pem,
+            cert: issued.cert.into(),
+            key: issued.key.into(),
+        })
     }
 }
 
@@ -105,16 +118,31 @@ impl Client {
     ///
     /// # Errors
     /// [`Failure::NotSent`] when the credentials are unusable.
-    pub async fn new(address: &str, credentials: &Credentials, limit: Duration) -> Result<Self, EtcdError> {
+    pub async fn new(
+        address: &str,
+        credentials: &Credentials,
+        limit: Duration,
+    ) -> Result<Self, EtcdError> {
         let endpoint = format!("https://{address}");
         let tls = TlsOptions::new()
             .ca_certificate(Certificate::from_pem(&credentials.ca))
             .identity(Identity::from_pem(&credentials.cert, &credentials.key));
-        let options = ConnectOptions::new().with_tls(tls).with_connect_timeout(limit);
+        let options = ConnectOptions::new()
+            .with_tls(tls)
+            .with_connect_timeout(limit);
         let made = etcd_client::Client::connect([&endpoint], Some(options)).await;
         match made {
-            Ok(inner) => Ok(Self { endpoint, inner, limit }),
-            Err(e) => Err(EtcdError { op: "prepare a connection", endpoint, said: e.to_string(), failure: Failure::NotSent }),
+            Ok(inner) => Ok(Self {
+                endpoint,
+                inner,
+                limit,
+            }),
+            Err(e) => Err(EtcdError {
+                op: "prepare a connection",
+                endpoint,
+                said: e.to_string(),
+                failure: Failure::NotSent,
+            }),
         }
     }
 
@@ -124,7 +152,11 @@ impl Client {
     /// # Errors
     /// Any [`EtcdError`]; [`Failure::Refused`] from a learner.
     pub async fn members(&self) -> Result<Vec<Member>, EtcdError> {
-        Ok(plain(self.limited("read the member list", self.inner.clone().member_list()).await?.members()))
+        Ok(plain(
+            self.limited("read the member list", self.inner.clone().member_list())
+                .await?
+                .members(),
+        ))
     }
 
     /// The URLs that this member advertises to peers and to clients.
@@ -132,9 +164,17 @@ impl Client {
     /// # Errors
     /// Any [`EtcdError`]; [`Failure::Refused`] from a learner.
     pub async fn own_urls(&self) -> Result<Vec<String>, EtcdError> {
-        let list = self.limited("read the member list", self.inner.clone().member_list()).await?;
-        let own = list.members().iter().filter(|member| Some(member.id()) == list.header().map(ResponseHeader::member_id));
-        Ok(own.flat_map(|member| member.peer_urls().iter().chain(member.client_urls())).cloned().collect())
+        let list = self
+            .limited("read the member list", self.inner.clone().member_list())
+            .await?;
+        let own = list
+            .members()
+            .iter()
+            .filter(|member| Some(member.id()) == list.header().map(ResponseHeader::member_id));
+        Ok(own
+            .flat_map(|member| member.peer_urls().iter().chain(member.client_urls()))
+            .cloned()
+            .collect())
     }
 
     /// The member list, at least as fresh as the moment of the call: a linearizable read on the same member comes first, and
@@ -150,7 +190,12 @@ impl Client {
     /// Reads linearizably; returns the newest revision.
     async fn settle(&self) -> Result<i64, EtcdError> {
         let options = GetOptions::new().with_count_only();
-        let read = self.limited("read linearizably", self.inner.clone().get(NO_KEY, Some(options))).await?;
+        let read = self
+            .limited(
+                "read linearizably",
+                self.inner.clone().get(NO_KEY, Some(options)),
+            )
+            .await?;
         Ok(read.header().map_or(0, ResponseHeader::revision))
     }
 
@@ -159,7 +204,9 @@ impl Client {
     /// # Errors
     /// Any [`EtcdError`].
     pub async fn status(&self) -> Result<MemberStatus, EtcdError> {
-        let answer = self.limited("read the status", self.inner.clone().status()).await?;
+        let answer = self
+            .limited("read the status", self.inner.clone().status())
+            .await?;
         Ok(MemberStatus {
             id: MemberId(answer.header().map_or(0, ResponseHeader::member_id)),
             cluster: MemberId(answer.header().map_or(0, ResponseHeader::cluster_id)),
@@ -180,8 +227,15 @@ impl Client {
     /// [`Failure::Refused`] from a learner, and for a revision that has been compacted.
     pub async fn data_hash(&self, revision: Option<u64>) -> Result<Notice, EtcdError> {
         let newest = self.settle().await?;
-        let upto = revision.and_then(|revision| i64::try_from(revision).ok()).unwrap_or(newest);
-        let answer = self.limited("read the hash of the data", self.inner.clone().hash_kv(upto)).await?;
+        let upto = revision
+            .and_then(|revision| i64::try_from(revision).ok())
+            .unwrap_or(newest);
+        let answer = self
+            .limited(
+                "read the hash of the data",
+                self.inner.clone().hash_kv(upto),
+            )
+            .await?;
         Ok(Notice::DataHash {
             member: MemberId(answer.header().map_or(0, ResponseHeader::member_id)),
             revision: u64::try_from(upto).unwrap_or(0),
@@ -198,14 +252,38 @@ impl Client {
         let mut inner = self.inner.clone();
         Ok(match change {
             MemberChange::Add { peer_url, learner } => {
-                let options = if *learner { MemberAddOptions::new().with_is_learner() } else { MemberAddOptions::new() };
-                plain(self.limited("add a member", inner.member_add([peer_url.as_str()], Some(options))).await?.member_list())
+                let options = if *learner {
+                    MemberAddOptions::new().with_is_learner()
+                } else {
+                    MemberAddOptions::new()
+                };
+                plain(
+                    self.limited(
+                        "add a member",
+                        inner.member_add([peer_url.as_str()], Some(options)),
+                    )
+                    .await?
+                    .member_list(),
+                )
             }
-            MemberChange::Promote { id } => plain(self.limited("promote a member", inner.member_promote(id.0)).await?.members()),
-            MemberChange::Remove { id } => plain(self.limited("remove a member", inner.member_remove(id.0)).await?.members()),
-            MemberChange::Update { id, peer_url } => {
-                plain(self.limited("update a member", inner.member_update(id.0, [peer_url.clone()])).await?.members())
-            }
+            MemberChange::Promote { id } => plain(
+                self.limited("promote a member", inner.member_promote(id.0))
+                    .await?
+                    .members(),
+            ),
+            MemberChange::Remove { id } => plain(
+                self.limited("remove a member", inner.member_remove(id.0))
+                    .await?
+                    .members(),
+            ),
+            MemberChange::Update { id, peer_url } => plain(
+                self.limited(
+                    "update a member",
+                    inner.member_update(id.0, [peer_url.clone()]),
+                )
+                .await?
+                .members(),
+            ),
         })
     }
 
@@ -217,9 +295,22 @@ impl Client {
         let value = vec![b'x'; size];
         let put = |at: u32| {
             let value = value.clone();
-            async move { self.limited("put an entry", self.inner.clone().put(format!("{FILL}{at:08}"), value, None)).await.map(drop) }
+            async move {
+                self.limited(
+                    "put an entry",
+                    self.inner
+                        .clone()
+                        .put(format!("{FILL}{at:08}"), value, None),
+                )
+                .await
+                .map(drop)
+            }
         };
-        stream::iter(0..entries).map(put).buffer_unordered(AT_ONCE).try_collect().await
+        stream::iter(0..entries)
+            .map(put)
+            .buffer_unordered(AT_ONCE)
+            .try_collect()
+            .await
     }
 
     pub(super) async fn limited<T>(

@@ -27,18 +27,30 @@ const NOT_CONNECTED: [&str; 3] = ["Connection refused", "certificate", "Handshak
 impl EtcdError {
     /// No answer within the caller's limit.
     pub fn late(op: &'static str, endpoint: &str) -> Self {
-        Self { op, endpoint: endpoint.to_owned(), said: "no answer in time".into(), failure: Failure::NoAnswer }
+        Self {
+            op,
+            endpoint: endpoint.to_owned(),
+            said: "no answer in time".into(),
+            failure: Failure::NoAnswer,
+        }
     }
 
     pub(super) fn new(op: &'static str, endpoint: &str, error: &Error) -> Self {
         let said = words(error);
         let failure = match error {
             // a status that the client itself has made, and not etcd, has a source
-            Error::GRpcStatus(status) if status.source().is_none() => Failure::refused(status.code().into(), &said),
+            Error::GRpcStatus(status) if status.source().is_none() => {
+                Failure::refused(status.code().into(), &said)
+            }
             _ if NOT_CONNECTED.iter().any(|words| said.contains(words)) => Failure::NotSent,
             _ => Failure::NoAnswer,
         };
-        Self { op, endpoint: endpoint.to_owned(), said, failure }
+        Self {
+            op,
+            endpoint: endpoint.to_owned(),
+            said,
+            failure,
+        }
     }
 }
 
@@ -63,8 +75,21 @@ mod tests {
 
     #[test]
     fn only_a_connection_that_never_came_to_be_has_surely_changed_nothing() {
-        let failure = |said: &str| EtcdError::new("put a key", "", &Error::IoError(std::io::Error::other(said.to_owned()))).failure;
-        assert_eq!(failure("transport error: connection reset by peer"), Failure::NoAnswer);
-        assert_eq!(failure("transport error: tcp connect error: Connection refused (os error 111)"), Failure::NotSent);
+        let failure = |said: &str| {
+            EtcdError::new(
+                "put a key",
+                "",
+                &Error::IoError(std::io::Error::other(said.to_owned())),
+            )
+            .failure
+        };
+        assert_eq!(
+            failure("transport error: connection reset by peer"),
+            Failure::NoAnswer
+        );
+        assert_eq!(
+            failure("transport error: tcp connect error: Connection refused (os error 111)"),
+            Failure::NotSent
+        );
     }
 }

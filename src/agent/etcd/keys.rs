@@ -14,7 +14,9 @@ impl Client {
     /// # Errors
     /// Any [`EtcdError`]; its `failure` says whether the value may have been written.
     pub async fn put(&self, key: &str, value: impl Into<Vec<u8>>) -> Result<u64, EtcdError> {
-        let answer = self.limited("put a key", self.inner.clone().put(key, value, None)).await?;
+        let answer = self
+            .limited("put a key", self.inner.clone().put(key, value, None))
+            .await?;
         Ok(revision(answer.header()))
     }
 
@@ -23,8 +25,13 @@ impl Client {
     /// # Errors
     /// Any [`EtcdError`].
     pub async fn get(&self, key: &str) -> Result<(Option<Vec<u8>>, u64), EtcdError> {
-        let answer = self.limited("read a key", self.inner.clone().get(key, None)).await?;
-        Ok((answer.kvs().first().map(|kv| kv.value().to_vec()), revision(answer.header())))
+        let answer = self
+            .limited("read a key", self.inner.clone().get(key, None))
+            .await?;
+        Ok((
+            answer.kvs().first().map(|kv| kv.value().to_vec()),
+            revision(answer.header()),
+        ))
     }
 
     /// The names of all keys with this prefix, at one revision, sorted. The first request is linearizable.
@@ -36,12 +43,23 @@ impl Client {
         let end = after(prefix);
         let mut from = prefix.as_bytes().to_vec();
         loop {
-            let options = GetOptions::new().with_range(end.clone()).with_keys_only().with_limit(PAGE).with_revision(at);
-            let answer = self.limited("list keys", self.inner.clone().get(from, Some(options))).await?;
+            let options = GetOptions::new()
+                .with_range(end.clone())
+                .with_keys_only()
+                .with_limit(PAGE)
+                .with_revision(at);
+            let answer = self
+                .limited("list keys", self.inner.clone().get(from, Some(options)))
+                .await?;
             if at == 0 {
                 at = answer.header().map_or(0, ResponseHeader::revision);
             }
-            names.extend(answer.kvs().iter().map(|kv| String::from_utf8_lossy(kv.key()).into_owned()));
+            names.extend(
+                answer
+                    .kvs()
+                    .iter()
+                    .map(|kv| String::from_utf8_lossy(kv.key()).into_owned()),
+            );
             match answer.kvs().last() {
                 // the next possible key
                 Some(last) if answer.more() => from = [last.key(), &[0]].concat(),
@@ -61,7 +79,9 @@ fn after(prefix: &str) -> Vec<u8> {
 }
 
 fn revision(header: Option<&ResponseHeader>) -> u64 {
-    header.and_then(|header| u64::try_from(header.revision()).ok()).unwrap_or(0)
+    header
+        .and_then(|header| u64::try_from(header.revision()).ok())
+        .unwrap_or(0)
 }
 
 #[cfg(test)]

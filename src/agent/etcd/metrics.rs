@@ -24,14 +24,20 @@ pub fn metrics(text: &str) -> EtcdMetrics {
             "etcd_server_leader_changes_seen_total" => kept.leader_changes = whole(value),
             "etcd_server_proposals_committed_total" => kept.proposals = whole(value),
             _ => match name.strip_prefix(metric::FSYNC) {
-                Some("_bucket") => buckets.extend(label(labels, "le").and_then(|le| Some((le.parse().ok()?, whole(value))))),
+                Some("_bucket") => buckets.extend(
+                    label(labels, "le").and_then(|le| Some((le.parse().ok()?, whole(value)))),
+                ),
                 Some("_count") => kept.fsyncs = whole(value),
                 _ => {}
             },
         }
     }
     kept.lacks_active_peers = peers.is_empty();
-    kept.active_peers = peers.into_iter().filter(|(_, connections)| *connections > 0.0).map(|(id, _)| id).collect();
+    kept.active_peers = peers
+        .into_iter()
+        .filter(|(_, connections)| *connections > 0.0)
+        .map(|(id, _)| id)
+        .collect();
     kept.fsync_p99 = p99(&buckets, kept.fsyncs);
     kept
 }
@@ -47,12 +53,25 @@ fn sample(line: &str) -> Option<(&str, &str, f64)> {
 }
 
 fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
-    labels.split(',').find_map(|label| label.strip_prefix(name)?.strip_prefix("=\"")?.strip_suffix('"'))
+    labels.split(',').find_map(|label| {
+        label
+            .strip_prefix(name)?
+            .strip_prefix("=\"")?
+            .strip_suffix('"')
+    })
 }
 
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a counter of bytes or events, below 2^53")]
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "a counter of bytes or events, below 2^53"
+)]
 fn whole(value: f64) -> u64 {
-    if value.is_finite() && value > 0.0 { value as u64 } else { 0 }
+    if value.is_finite() && value > 0.0 {
+        value as u64
+    } else {
+        0
+    }
 }
 
 /// The upper bound of the first bucket that includes 99 % of all values; without one, twice the last bound, since JSON has no
@@ -63,7 +82,10 @@ fn p99(buckets: &[(f64, u64)], all: u64) -> Option<f64> {
     }
     let enough = all - all / 100;
     let edges = || buckets.iter().filter(|(edge, _)| edge.is_finite());
-    let least = edges().filter(|(_, below)| *below >= enough).map(|(edge, _)| *edge).min_by(f64::total_cmp);
+    let least = edges()
+        .filter(|(_, below)| *below >= enough)
+        .map(|(edge, _)| *edge)
+        .min_by(f64::total_cmp);
     least.or_else(|| edges().map(|(edge, _)| edge * 2.0).max_by(f64::total_cmp))
 }
 
@@ -80,15 +102,29 @@ mod tests {
         assert_eq!(kept.active_peers, [MemberId(0xc5fb_9a23_95c2_a7a1)]);
         assert_eq!((kept.peer_sent, kept.peer_received), (1_425_322, 3_080));
         assert_eq!((kept.fsyncs, kept.fsync_p99), (588, Some(0.032)));
-        assert_eq!((kept.db_size, kept.leader_changes, kept.proposals), (991_232, 1, 623));
+        assert_eq!(
+            (kept.db_size, kept.leader_changes, kept.proposals),
+            (991_232, 1, 623)
+        );
     }
 
     #[test]
     fn nothing_and_nonsense_count_as_nothing() {
-        let nothing = EtcdMetrics { lacks_active_peers: true, ..EtcdMetrics::default() };
+        let nothing = EtcdMetrics {
+            lacks_active_peers: true,
+            ..EtcdMetrics::default()
+        };
         assert_eq!(metrics(""), nothing);
-        assert_eq!(metrics("etcd_network_active_peers{Remote=\"xyz\"} 1\netcd_mvcc_db_total_size_in_bytes\n\u{0}\n"), nothing);
-        assert!(!metrics("etcd_network_active_peers{Remote=\"ab\"} 0").lacks_active_peers, "it has lost its peer");
+        assert_eq!(
+            metrics(
+                "etcd_network_active_peers{Remote=\"xyz\"} 1\netcd_mvcc_db_total_size_in_bytes\n\u{0}\n"
+            ),
+            nothing
+        );
+        assert!(
+            !metrics("etcd_network_active_peers{Remote=\"ab\"} 0").lacks_active_peers,
+            "it has lost its peer"
+        );
     }
 
     #[test]
@@ -96,7 +132,11 @@ mod tests {
         let of = |buckets: &[(f64, u64)], all| p99(buckets, all);
         let some = [(0.001, 98), (0.002, 99), (f64::INFINITY, 100)];
         assert_eq!(of(&some, 100), Some(0.002));
-        assert_eq!(of(&some[..1], 100), Some(0.002), "slower than all that it counts");
+        assert_eq!(
+            of(&some[..1], 100),
+            Some(0.002),
+            "slower than all that it counts"
+        );
         assert_eq!(of(&[(0.001, 1), (f64::INFINITY, 100)], 100), Some(0.002));
         assert_eq!(of(&some, 0), None, "before the first");
     }

@@ -19,28 +19,52 @@ use super::connect::{connect, in_time};
 use super::{InspectError, files, retry};
 use crate::agent::etcd::EtcdAccess;
 use crate::agent::{kube, tls};
-use crate::event::inspection::{AdvertisedUrl, Content, File, MANIFESTS, Neighbour, SHARED_KEYS, Service};
+use crate::event::inspection::{
+    AdvertisedUrl, Content, File, MANIFESTS, Neighbour, SHARED_KEYS, Service,
+};
 use crate::sys::resolve::resolve;
 
 /// kubeadm finds etcd and the API servers by these annotations of their pods, in later joins, upgrades and resets.
 const ETCD_ANNOTATION: &str = "kubeadm.kubernetes.io/etcd.advertise-client-urls";
-const API_SERVER_ANNOTATION: &str = "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint";
+const API_SERVER_ANNOTATION: &str =
+    "kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint";
 
 /// The URLs of this node: `of_member` from etcd's member list, and those in its manifests.
-pub(super) fn urls(of_member: Vec<String>, files: &BTreeMap<String, File>) -> BTreeSet<AdvertisedUrl> {
+pub(super) fn urls(
+    of_member: Vec<String>,
+    files: &BTreeMap<String, File>,
+) -> BTreeSet<AdvertisedUrl> {
     let etcd_pod = manifest(files, "etcd");
     let api_pod = manifest(files, "kube-apiserver");
 
-    let annotated = annotation(etcd_pod, ETCD_ANNOTATION).into_iter().flat_map(|urls| urls.split(',')).map(str::to_owned);
-    let etcd = of_member.into_iter().chain(annotated).map(|url| AdvertisedUrl { service: Service::Etcd, url });
+    let annotated = annotation(etcd_pod, ETCD_ANNOTATION)
+        .into_iter()
+        .flat_map(|urls| urls.split(','))
+        .map(str::to_owned);
+    let etcd = of_member
+        .into_iter()
+        .chain(annotated)
+        .map(|url| AdvertisedUrl {
+            service: Service::Etcd,
+            url,
+        });
 
-    let endpoints = annotation(api_pod, API_SERVER_ANNOTATION).map(str::to_owned).into_iter().chain(api_endpoint(api_pod));
-    let api_server = endpoints.map(|endpoint| AdvertisedUrl { service: Service::ApiServer, url: format!("https://{endpoint}") });
+    let endpoints = annotation(api_pod, API_SERVER_ANNOTATION)
+        .map(str::to_owned)
+        .into_iter()
+        .chain(api_endpoint(api_pod));
+    let api_server = endpoints.map(|endpoint| AdvertisedUrl {
+        service: Service::ApiServer,
+        url: format!("https://{endpoint}"),
+    });
     etcd.chain(api_server).collect()
 }
 
 fn manifest<'a>(files: &'a BTreeMap<String, File>, pod: &str) -> &'a Value {
-    match files.get(&format!("{MANIFESTS}/{pod}.yaml")).map(|file| &file.content) {
+    match files
+        .get(&format!("{MANIFESTS}/{pod}.yaml"))
+        .map(|file| &file.content)
+    {
         Some(Content::Document(manifest)) => manifest,
         _ => &Value::Null,
     }
@@ -53,7 +77,12 @@ fn annotation<'a>(pod: &'a Value, key: &str) -> Option<&'a str> {
 /// What the API server puts into the endpoints of the Service `kubernetes`.
 fn api_endpoint(pod: &Value) -> Option<String> {
     let command = pod["spec"]["containers"][0]["command"].as_array()?;
-    let flag = |prefix: &str| command.iter().rev().find_map(|word| word.as_str()?.strip_prefix(prefix));
+    let flag = |prefix: &str| {
+        command
+            .iter()
+            .rev()
+            .find_map(|word| word.as_str()?.strip_prefix(prefix))
+    };
     let address: IpAddr = flag("--advertise-address=")?.parse().ok()?;
     Some(SocketAddr::new(address, flag("--secure-port=")?.parse().ok()?).to_string())
 }
@@ -67,15 +96,26 @@ pub(in crate::agent) async fn reach(
     let mut attempts = Vec::new();
     for AdvertisedUrl { service, url } in urls {
         let tls = client_config(*service, etcd)?;
-        attempts.push(async move { (url.clone(), retry(retry_for, || in_time(url, shake_hands(url, tls.clone()))).await) });
+        attempts.push(async move {
+            (
+                url.clone(),
+                retry(retry_for, || in_time(url, shake_hands(url, tls.clone()))).await,
+            )
+        });
     }
     let reached = join_all(attempts).await.into_iter().collect();
 
     let mut shared_keys = BTreeMap::new();
     for path in SHARED_KEYS {
-        shared_keys.extend(files::read(path, Timestamp::MAX)?.map(|file| (path.to_owned(), file.content.public_keys())));
+        shared_keys.extend(
+            files::read(path, Timestamp::MAX)?
+                .map(|file| (path.to_owned(), file.content.public_keys())),
+        );
     }
-    Ok(Neighbour { reached, shared_keys })
+    Ok(Neighbour {
+        reached,
+        shared_keys,
+    })
 }
 
 fn client_config(service: Service, etcd: &EtcdAccess) -> Result<Arc<ClientConfig>, InspectError> {
@@ -83,7 +123,10 @@ fn client_config(service: Service, etcd: &EtcdAccess) -> Result<Arc<ClientConfig
     let config = match service {
         Service::ApiServer => kube::admin_tls(),
         Service::Etcd => {
-            let certificate = etcd.cert.as_deref().ok_or_else(|| InspectError::Missing("a client certificate for etcd".into()))?;
+            let certificate = etcd
+                .cert
+                .as_deref()
+                .ok_or_else(|| InspectError::Missing("a client certificate for etcd".into()))?;
             tls::client(&read(&etcd.ca)?, &read(certificate)?, &read(&etcd.key)?).map(Arc::new)
         }
     };
@@ -93,16 +136,25 @@ fn client_config(service: Service, etcd: &EtcdAccess) -> Result<Arc<ClientConfig
 /// Connects, and checks that the server's certificate is valid for the URL. Returns the address that answered.
 async fn shake_hands(url: &str, tls: Arc<ClientConfig>) -> Result<IpAddr, InspectError> {
     let uri: Uri = url.parse().map_err(std::io::Error::other)?;
-    let (host, port) = uri.host().zip(uri.port_u16()).ok_or_else(|| InspectError::Missing("its host or port".into()))?;
+    let (host, port) = uri
+        .host()
+        .zip(uri.port_u16())
+        .ok_or_else(|| InspectError::Missing("its host or port".into()))?;
     let host = host.trim_matches(['[', ']']);
     let addresses = resolve(host).await.map_err(std::io::Error::other)?;
-    let address = *addresses.first().ok_or_else(|| InspectError::Missing(format!("an address of {host}")))?;
+    let address = *addresses
+        .first()
+        .ok_or_else(|| InspectError::Missing(format!("an address of {host}")))?;
 
     let stream = connect(SocketAddr::new(address, port), None).await?;
     if uri.scheme_str() == Some("https") {
         let name = ServerName::try_from(host.to_owned()).map_err(std::io::Error::other)?;
         // the handshake was the test; a server that closes first is not at fault
-        let _ = TlsConnector::from(tls).connect(name, stream).await?.shutdown().await;
+        let _ = TlsConnector::from(tls)
+            .connect(name, stream)
+            .await?
+            .shutdown()
+            .await;
     }
     Ok(address)
 }

@@ -17,9 +17,19 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Connects to `to`, from this address of the node if one is given and `to` has an IPv4 address.
 pub(super) async fn connect(to: SocketAddr, from: Option<Ipv4Addr>) -> io::Result<TcpStream> {
-    let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    let socket = if to.is_ipv4() {
+        TcpSocket::new_v4()
+    } else {
+        TcpSocket::new_v6()
+    }?;
     // without the right to set marks, there is no proxy either
-    SockRef::from(&socket).set_mark(BYPASS_MARK).or_else(|e| if e.kind() == io::ErrorKind::PermissionDenied { Ok(()) } else { Err(e) })?;
+    SockRef::from(&socket).set_mark(BYPASS_MARK).or_else(|e| {
+        if e.kind() == io::ErrorKind::PermissionDenied {
+            Ok(())
+        } else {
+            Err(e)
+        }
+    })?;
     if let Some(from) = from.filter(|_| to.is_ipv4()) {
         socket.bind((from, 0).into())?;
     }
@@ -30,6 +40,11 @@ pub(super) async fn connect(to: SocketAddr, from: Option<Ipv4Addr>) -> io::Resul
 }
 
 /// Ends a probe of `target` that gets no answer.
-pub(super) async fn in_time<T>(target: impl Display, probe: impl Future<Output = Result<T, InspectError>>) -> Result<T, InspectError> {
-    timeout(PROBE_TIMEOUT, probe).await.map_err(|_| InspectError::NoAnswer(format!("{target} did not answer in time")))?
+pub(super) async fn in_time<T>(
+    target: impl Display,
+    probe: impl Future<Output = Result<T, InspectError>>,
+) -> Result<T, InspectError> {
+    timeout(PROBE_TIMEOUT, probe)
+        .await
+        .map_err(|_| InspectError::NoAnswer(format!("{target} did not answer in time")))?
 }

@@ -22,7 +22,11 @@ pub(in crate::agent) enum InspectError {
     #[error("{0} is missing")]
     Missing(String),
     #[error("{path} was answered with status {status}: {message}")]
-    Status { path: String, status: u16, message: String },
+    Status {
+        path: String,
+        status: u16,
+        message: String,
+    },
     #[error("{0}")]
     NoAnswer(String),
     #[error("cannot read etcd's process: {0}")]
@@ -36,7 +40,10 @@ pub(in crate::agent) enum InspectError {
 impl InspectError {
     /// For `map_err` after reading this file.
     pub(super) fn reading(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
-        move |source| Self::Read { path: path.into(), source }
+        move |source| Self::Read {
+            path: path.into(),
+            source,
+        }
     }
 }
 

@@ -11,7 +11,12 @@ use super::{InspectError, certificate};
 use crate::event::inspection::{Certificate, Kubeconfig};
 
 /// The settings that every kubeconfig of kubeadm has, each as a file or, with `-data`, inline.
-const USUAL_SETTINGS: [&str; 4] = ["server", "certificate-authority", "client-certificate", "client-key"];
+const USUAL_SETTINGS: [&str; 4] = [
+    "server",
+    "certificate-authority",
+    "client-certificate",
+    "client-key",
+];
 
 /// Reads the cluster and the user of the current context. `written`: when the file was written.
 pub(super) fn parse(text: &str, written: Timestamp) -> Result<Kubeconfig, InspectError> {
@@ -23,22 +28,45 @@ pub(super) fn parse(text: &str, written: Timestamp) -> Result<Kubeconfig, Inspec
     let authorities = certificates(cluster, "certificate-authority", written)?;
     Ok(Kubeconfig {
         server: cluster["server"].as_str().unwrap_or_default().to_owned(),
-        authorities: authorities.into_iter().map(|authority| authority.public_key).collect(),
-        client: certificates(user, "client-certificate", written)?.into_iter().next(),
-        other_settings: unusual_settings(cluster).union(&unusual_settings(user)).cloned().collect(),
+        authorities: authorities
+            .into_iter()
+            .map(|authority| authority.public_key)
+            .collect(),
+        client: certificates(user, "client-certificate", written)?
+            .into_iter()
+            .next(),
+        other_settings: unusual_settings(cluster)
+            .union(&unusual_settings(user))
+            .cloned()
+            .collect(),
     })
 }
 
 /// The context, cluster or user with this name.
 fn entry<'a>(file: &'a Value, kind: &str, name: &Value) -> Result<&'a Value, InspectError> {
-    let named = file[format!("{kind}s")].as_array().into_iter().flatten().find(|entry| entry["name"] == *name);
-    named.map(|entry| &entry[kind]).ok_or_else(|| InspectError::Missing(format!("the {kind} {name}")))
+    let named = file[format!("{kind}s")]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|entry| entry["name"] == *name);
+    named
+        .map(|entry| &entry[kind])
+        .ok_or_else(|| InspectError::Missing(format!("the {kind} {name}")))
 }
 
 /// The certificates of a setting, inline or in the file that it names.
-fn certificates(entry: &Value, setting: &str, written: Timestamp) -> Result<Vec<Certificate>, InspectError> {
-    let pem = match (entry[format!("{setting}-data")].as_str(), entry[setting].as_str()) {
-        (Some(data), _) => STANDARD.decode(data).map_err(|e| InspectError::Pem(e.to_string()))?,
+fn certificates(
+    entry: &Value,
+    setting: &str,
+    written: Timestamp,
+) -> Result<Vec<Certificate>, InspectError> {
+    let pem = match (
+        entry[format!("{setting}-data")].as_str(),
+        entry[setting].as_str(),
+    ) {
+        (Some(data), _) => STANDARD
+            .decode(data)
+            .map_err(|e| InspectError::Pem(e.to_string()))?,
         (None, Some(path)) => std::fs::read(path).map_err(InspectError::reading(path))?,
         (None, None) => return Ok(Vec::new()),
     };
@@ -46,8 +74,15 @@ fn certificates(entry: &Value, setting: &str, written: Timestamp) -> Result<Vec<
 }
 
 fn unusual_settings(entry: &Value) -> BTreeSet<String> {
-    let names = entry.as_object().into_iter().flatten().map(|(name, _)| name);
-    names.filter(|name| !USUAL_SETTINGS.contains(&name.trim_end_matches("-data"))).cloned().collect()
+    let names = entry
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(name, _)| name);
+    names
+        .filter(|name| !USUAL_SETTINGS.contains(&name.trim_end_matches("-data")))
+        .cloned()
+        .collect()
 }
 
 #[cfg(test)]
@@ -66,7 +101,17 @@ clusters:
 users: [{{name: a, user: {{token: SECRET}}}}]"
         );
         let kubeconfig = parse(&text, Timestamp::UNIX_EPOCH).expect("a kubeconfig");
-        assert_eq!((kubeconfig.server.as_str(), kubeconfig.authorities.len(), &kubeconfig.client), ("https://b", 1, &None));
-        assert_eq!(kubeconfig.other_settings, ["insecure-skip-tls-verify".to_owned(), "token".to_owned()].into());
+        assert_eq!(
+            (
+                kubeconfig.server.as_str(),
+                kubeconfig.authorities.len(),
+                &kubeconfig.client
+            ),
+            ("https://b", 1, &None)
+        );
+        assert_eq!(
+            kubeconfig.other_settings,
+            ["insecure-skip-tls-verify".to_owned(), "token".to_owned()].into()
+        );
     }
 }

@@ -16,7 +16,10 @@ pub(super) struct Api {
 
 impl Api {
     pub(super) fn new(config_map: &str) -> Self {
-        Self { path: format!("{NAMESPACE}{config_map}"), name: config_map.to_owned() }
+        Self {
+            path: format!("{NAMESPACE}{config_map}"),
+            name: config_map.to_owned(),
+        }
     }
 
     /// Sets the number; creates the `ConfigMap` if it does not exist.
@@ -54,12 +57,20 @@ impl Api {
 fn number(body: &str) -> (Option<u64>, u64) {
     let object: Value = serde_json::from_str(body).unwrap_or_default();
     let text = |value: &Value| value.as_str().and_then(|text| text.parse().ok());
-    (text(&object["data"]["number"]), text(&object["metadata"]["resourceVersion"]).unwrap_or(0))
+    (
+        text(&object["data"]["number"]),
+        text(&object["metadata"]["resourceVersion"]).unwrap_or(0),
+    )
 }
 
 fn answer(status: u16, body: &str) -> String {
     let object: Value = serde_json::from_str(body).unwrap_or_default();
-    format!("{status} {}", object["message"].as_str().unwrap_or_default()).trim_end().to_owned()
+    format!(
+        "{status} {}",
+        object["message"].as_str().unwrap_or_default()
+    )
+    .trim_end()
+    .to_owned()
 }
 
 #[cfg(test)]
@@ -71,7 +82,10 @@ mod tests {
         let body = r#"{"metadata": {"resourceVersion": "712"}, "data": {"number": "31"}}"#;
         assert_eq!(number(body), (Some(31), 712));
         assert_eq!(number("{}"), (None, 0));
-        assert_eq!(answer(503, r#"{"message": "etcdserver: no leader"}"#), "503 etcdserver: no leader");
+        assert_eq!(
+            answer(503, r#"{"message": "etcdserver: no leader"}"#),
+            "503 etcdserver: no leader"
+        );
         assert_eq!(answer(502, "<html>"), "502");
     }
 }

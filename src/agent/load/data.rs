@@ -21,7 +21,11 @@ const TRIES: u32 = 5;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Writes this many bytes below `prefix`, in values of at most 1 MiB.
-pub(in super::super) async fn preload(access: &EtcdAccess, prefix: &str, bytes: u64) -> Result<(), String> {
+pub(in super::super) async fn preload(
+    access: &EtcdAccess,
+    prefix: &str,
+    bytes: u64,
+) -> Result<(), String> {
     let (client, _) = Etcd::new(access, prefix).client().await?;
     let put = |n: u64| {
         let (client, key) = (client.clone(), format!("{prefix}{n}"));
@@ -39,31 +43,63 @@ pub(in super::super) async fn preload(access: &EtcdAccess, prefix: &str, bytes: 
             tried.map(drop).map_err(|e| e.to_string())
         }
     };
-    stream::iter(0..bytes.div_ceil(VALUE)).map(put).buffer_unordered(AT_ONCE).try_collect().await
+    stream::iter(0..bytes.div_ceil(VALUE))
+        .map(put)
+        .buffer_unordered(AT_ONCE)
+        .try_collect()
+        .await
 }
 
 /// Reads everything that the writers have written.
-pub(in super::super) async fn kept(access: &EtcdAccess, prefix: &str, node: &str) -> Result<Kept, String> {
+pub(in super::super) async fn kept(
+    access: &EtcdAccess,
+    prefix: &str,
+    node: &str,
+) -> Result<Kept, String> {
     let etcd = Etcd::new(access, prefix);
     let began = Stamp::now();
     let (client, _) = etcd.client().await?;
-    let names = client.names(&format!("{prefix}own/")).await.map_err(|e| e.to_string())?;
+    let names = client
+        .names(&format!("{prefix}own/"))
+        .await
+        .map_err(|e| e.to_string())?;
     let own = ranges(names.iter().filter_map(|name| name.strip_prefix(prefix)));
     let mut registers = Vec::new();
     for n in 0..REGISTERS {
         let (key, began) = (register(n), Stamp::now());
-        let Ended { end, value, revision } = etcd.get(&key).await;
+        let Ended {
+            end,
+            value,
+            revision,
+        } = etcd.get(&key).await;
         let (client, node, ended) = ("judge".to_owned(), node.to_owned(), Stamp::now());
-        registers.push(ClientCall { client, node, op: Op::Read, key, value, began, ended, end, revision });
+        registers.push(ClientCall {
+            client,
+            node,
+            op: Op::Read,
+            key,
+            value,
+            began,
+            ended,
+            end,
+            revision,
+        });
     }
-    Ok(Kept { began, own, registers })
+    Ok(Kept {
+        began,
+        own,
+        registers,
+    })
 }
 
 /// The numbers at the end of the names, as ranges, grouped by the rest of the name.
 fn ranges<'a>(names: impl Iterator<Item = &'a str>) -> BTreeMap<String, Vec<(u64, u64)>> {
     let mut numbers: BTreeMap<String, Vec<u64>> = BTreeMap::new();
     for name in names {
-        if let Some((before, n)) = name.rsplit_once('/').and_then(|(before, n)| Some((before, n.parse().ok()?))) {
+        if let Some((before, n)) = name
+            .rsplit_once('/')
+            .and_then(|(before, n)| Some((before, n.parse().ok()?)))
+        {
             numbers.entry(format!("{before}/")).or_default().push(n);
         }
     }
@@ -87,8 +123,19 @@ mod tests {
 
     #[test]
     fn numbers_that_follow_each_other_are_one_range() {
-        let names = ["own/cp-1/1", "own/cp-1/10", "own/cp-1/2", "own/cp-1/x", "own/cp-2/7", "own/cp-1/9", "odd"];
-        let wanted = [("own/cp-1/".to_owned(), vec![(1, 2), (9, 10)]), ("own/cp-2/".to_owned(), vec![(7, 7)])];
+        let names = [
+            "own/cp-1/1",
+            "own/cp-1/10",
+            "own/cp-1/2",
+            "own/cp-1/x",
+            "own/cp-2/7",
+            "own/cp-1/9",
+            "odd",
+        ];
+        let wanted = [
+            ("own/cp-1/".to_owned(), vec![(1, 2), (9, 10)]),
+            ("own/cp-2/".to_owned(), vec![(7, 7)]),
+        ];
         assert_eq!(ranges(names.into_iter()), BTreeMap::from(wanted));
     }
 }

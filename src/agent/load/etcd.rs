@@ -31,7 +31,11 @@ struct Link {
 
 impl Etcd {
     pub(super) fn new(access: &EtcdAccess, prefix: &str) -> Self {
-        Self { access: access.clone(), prefix: prefix.to_owned(), link: Mutex::default() }
+        Self {
+            access: access.clone(),
+            prefix: prefix.to_owned(),
+            link: Mutex::default(),
+        }
     }
 
     pub(super) async fn put(&self, key: &str, value: u64, size: usize) -> Ended {
@@ -39,11 +43,18 @@ impl Etcd {
             Ok(client) => client,
             Err(why) => return Ended::failed(why),
         };
-        match client.put(&format!("{}{key}", self.prefix), stored(value, size)).await {
+        match client
+            .put(&format!("{}{key}", self.prefix), stored(value, size))
+            .await
+        {
             Ok(revision) => Ended::ok(None, revision),
             Err(e) => {
                 self.drop_link(made).await;
-                if e.failure.is_final() { Ended::failed(e.to_string()) } else { Ended::unknown(e.to_string()) }
+                if e.failure.is_final() {
+                    Ended::failed(e.to_string())
+                } else {
+                    Ended::unknown(e.to_string())
+                }
             }
         }
     }
@@ -66,14 +77,18 @@ impl Etcd {
     /// The connection, opened if necessary, and its number.
     pub(super) async fn client(&self) -> Result<(Client, u64), String> {
         // waiting for another call that connects has a timeout too
-        let mut link = timeout(LIMIT, self.link.lock()).await.map_err(|_| "no connection in time")?;
+        let mut link = timeout(LIMIT, self.link.lock())
+            .await
+            .map_err(|_| "no connection in time")?;
         if let Some(client) = &link.client {
             return Ok((client.clone(), link.made));
         }
         dial(&self.access.address).await?;
         // read again for each connection: the CA may have been replaced
         let credentials = Credentials::of(&self.access)?;
-        let client = Client::new(&self.access.address, &credentials, LIMIT).await.map_err(|e| e.to_string())?;
+        let client = Client::new(&self.access.address, &credentials, LIMIT)
+            .await
+            .map_err(|e| e.to_string())?;
         link.client = Some(client.clone());
         link.made += 1;
         Ok((client, link.made))
@@ -103,7 +118,12 @@ mod tests {
 
     fn access(address: std::net::SocketAddr, key: &str) -> EtcdAccess {
         let file = |name: &str| format!("{}/tests/data/pki/{name}", env!("CARGO_MANIFEST_DIR"));
-        EtcdAccess { address: address.to_string(), ca: file("rsa.crt"), cert: None, key: file(key) }
+        EtcdAccess {
+            address: address.to_string(),
+            ca: file("rsa.crt"),
+            cert: None,
+            key: file(key),
+        }
     }
 
     #[test]
@@ -117,18 +137,39 @@ mod tests {
     #[tokio::test]
     async fn what_was_never_sent_has_surely_failed() {
         // bound and closed again: nobody listens there
-        let free = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port").local_addr().expect("its address");
+        let free = tokio::net::TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port")
+            .local_addr()
+            .expect("its address");
         let etcd = Etcd::new(&access(free, "rsa.key"), "joinder/x/");
         let ended = etcd.put("own/cp-1/1", 1, 8).await;
-        assert!(matches!(&ended.end, CallEnd::Failed { why } if why.contains("refused")), "{:?}", ended.end);
+        assert!(
+            matches!(&ended.end, CallEnd::Failed { why } if why.contains("refused")),
+            "{:?}",
+            ended.end
+        );
     }
 
     #[tokio::test]
     async fn a_server_that_never_answers_leaves_it_open_what_it_did() {
-        let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let etcd = Etcd::new(&access(silent.local_addr().expect("its address"), "rsa.key"), "joinder/x/");
+        let silent = tokio::net::TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port");
+        let etcd = Etcd::new(
+            &access(silent.local_addr().expect("its address"), "rsa.key"),
+            "joinder/x/",
+        );
         let (written, read) = tokio::join!(etcd.put("own/cp-1/1", 1, 8), etcd.get("register/0"));
-        assert!(matches!(written.end, CallEnd::Unknown { .. }), "{:?}", written.end);
-        assert!(matches!(read.end, CallEnd::Failed { .. }), "a read has done nothing: {:?}", read.end);
+        assert!(
+            matches!(written.end, CallEnd::Unknown { .. }),
+            "{:?}",
+            written.end
+        );
+        assert!(
+            matches!(read.end, CallEnd::Failed { .. }),
+            "a read has done nothing: {:?}",
+            read.end
+        );
     }
 }

@@ -36,7 +36,11 @@ pub(in super::super) async fn run(load: &Load, answers: &Answers) {
         }
         last = Instant::now();
         let (target, load, answers) = (target.clone(), load.clone(), answers.clone());
-        open.spawn(async move { answers.say(CallResult::Called { call: target.call(&load, n).await }) });
+        open.spawn(async move {
+            answers.say(CallResult::Called {
+                call: target.call(&load, n).await,
+            })
+        });
         n += 1;
     }
 }
@@ -49,8 +53,12 @@ enum Target {
 impl Target {
     fn of(client: &Client) -> Self {
         match client {
-            Client::Writer { etcd, prefix, .. } | Client::Reader { etcd, prefix } => Self::Etcd(Box::new(Etcd::new(etcd, prefix))),
-            Client::ApiWriter { config_map } | Client::ApiReader { config_map } => Self::Api(Api::new(config_map)),
+            Client::Writer { etcd, prefix, .. } | Client::Reader { etcd, prefix } => {
+                Self::Etcd(Box::new(Etcd::new(etcd, prefix)))
+            }
+            Client::ApiWriter { config_map } | Client::ApiReader { config_map } => {
+                Self::Api(Api::new(config_map))
+            }
         }
     }
 
@@ -66,14 +74,26 @@ impl Target {
         };
         let value = wanted.map(|(value, _)| value).or(ended.value);
         let Ended { end, revision, .. } = ended;
-        ClientCall { client: load.name.clone(), node: load.node.clone(), op, key, value, began, ended: Stamp::now(), end, revision }
+        ClientCall {
+            client: load.name.clone(),
+            node: load.node.clone(),
+            op,
+            key,
+            value,
+            began,
+            ended: Stamp::now(),
+            end,
+            revision,
+        }
     }
 }
 
 /// What the `n`th call does: its key, and for a write the value and its size.
 fn what(load: &Load, n: u64) -> (Op, String, Option<(u64, usize)>) {
     match &load.client {
-        Client::Writer { index, value_size, .. } => {
+        Client::Writer {
+            index, value_size, ..
+        } => {
             let write = write(&load.node, *index, n);
             (Op::Write, write.key, Some((write.value, *value_size)))
         }

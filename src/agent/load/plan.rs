@@ -65,16 +65,28 @@ pub(super) struct Ended {
 
 impl Ended {
     pub(super) fn ok(value: Option<u64>, revision: u64) -> Self {
-        Self { end: CallEnd::Ok, value, revision }
+        Self {
+            end: CallEnd::Ok,
+            value,
+            revision,
+        }
     }
 
     /// It certainly had no effect.
     pub(super) fn failed(why: String) -> Self {
-        Self { end: CallEnd::Failed { why }, value: None, revision: 0 }
+        Self {
+            end: CallEnd::Failed { why },
+            value: None,
+            revision: 0,
+        }
     }
 
     /// It may have taken effect.
     pub(super) fn unknown(why: String) -> Self {
-        Self { end: CallEnd::Unknown { why }, value: None, revision: 0 }
+        Self {
+            end: CallEnd::Unknown { why },
+            value: None,
+            revision: 0,
+        }
     }
 }

@@ -5,12 +5,19 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 
 /// `rsaEncryption` with its NULL, as an `AlgorithmIdentifier` (RFC 8017, A.1).
-const RSA: &[u8] = &[0x30, 0x0d, 0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01, 0x05, 0x00];
+const RSA: &[u8] = &[
+    0x30, 0x0d, 0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01, 0x05, 0x00,
+];
 /// `id-ecPublicKey` on the curve P-256 (RFC 5480, 2.1.1): kubeadm's `ECDSA-P256`.
-const P256: &[u8] =
-    &[0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07];
+const P256: &[u8] = &[
+    0x30, 0x13, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x08, 0x2a, 0x86, 0x48,
+    0xce, 0x3d, 0x03, 0x01, 0x07,
+];
 /// P-384: `ECDSA-P384`, since kubeadm 1.36.
-const P384: &[u8] = &[0x30, 0x10, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x22];
+const P384: &[u8] = &[
+    0x30, 0x10, 0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01, 0x06, 0x05, 0x2b, 0x81, 0x04,
+    0x00, 0x22,
+];
 
 /// Reads a PEM key in any of the three formats; the error says why it cannot be used.
 pub(in crate::agent) fn read(pem: &[u8]) -> Result<KeyPair, String> {
@@ -18,7 +25,9 @@ pub(in crate::agent) fn read(pem: &[u8]) -> Result<KeyPair, String> {
     let candidates = match &key {
         PrivateKeyDer::Pkcs8(key) => vec![key.secret_pkcs8_der().to_vec()],
         PrivateKeyDer::Pkcs1(key) => vec![wrapped(RSA, key.secret_pkcs1_der())],
-        PrivateKeyDer::Sec1(key) => [P256, P384].map(|curve| wrapped(curve, key.secret_sec1_der())).into(),
+        PrivateKeyDer::Sec1(key) => [P256, P384]
+            .map(|curve| wrapped(curve, key.secret_sec1_der()))
+            .into(),
         _ => return Err("a key of an unknown form".into()),
     };
     let mut why = String::new();
@@ -42,7 +51,10 @@ fn wrapped(algorithm: &[u8], key: &[u8]) -> Vec<u8> {
 /// Tag, length and content in DER.
 fn tagged(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = content.len().to_be_bytes();
-    let length = &length[length.iter().position(|byte| *byte != 0).unwrap_or(length.len() - 1)..];
+    let length = &length[length
+        .iter()
+        .position(|byte| *byte != 0)
+        .unwrap_or(length.len() - 1)..];
     let mut out = vec![tag];
     match length {
         [short] if *short < 0x80 => out.push(*short),

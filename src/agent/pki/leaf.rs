@@ -40,17 +40,36 @@ impl Leaf {
     pub fn new(name: &str, usage: Usage) -> Self {
         let now = Timestamp::now();
         let (from, until) = (now - BACKDATED, now + Duration::from_hours(24));
-        Self { name: name.to_owned(), dns: Vec::new(), addresses: Vec::new(), usage, from, until }
+        Self {
+            name: name.to_owned(),
+            dns: Vec::new(),
+            addresses: Vec::new(),
+            usage,
+            from,
+            until,
+        }
     }
 
     pub(super) fn params(&self) -> Result<CertificateParams, rcgen::Error> {
-        let names = self.dns.iter().cloned().chain(self.addresses.iter().map(ToString::to_string));
+        let names = self
+            .dns
+            .iter()
+            .cloned()
+            .chain(self.addresses.iter().map(ToString::to_string));
         let mut params = CertificateParams::new(names.collect::<Vec<_>>())?;
-        params.distinguished_name.push(DnType::CommonName, self.name.as_str());
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::KeyEncipherment];
+        params
+            .distinguished_name
+            .push(DnType::CommonName, self.name.as_str());
+        params.key_usages = vec![
+            KeyUsagePurpose::DigitalSignature,
+            KeyUsagePurpose::KeyEncipherment,
+        ];
         params.extended_key_usages = match self.usage {
             Usage::Client => vec![ExtendedKeyUsagePurpose::ClientAuth],
-            Usage::Both => vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth],
+            Usage::Both => vec![
+                ExtendedKeyUsagePurpose::ServerAuth,
+                ExtendedKeyUsagePurpose::ClientAuth,
+            ],
         };
         params.use_authority_key_identifier_extension = true;
         params.not_before = moment(self.from);

@@ -61,5 +61,8 @@ pub(in crate::agent) async fn whole(mut from: RecvStream) -> Result<Whole, Error
         from.flow_control().release_capacity(piece.len())?;
         data.push(piece);
     }
-    Ok(Whole { data, trailers: from.trailers().await? })
+    Ok(Whole {
+        data,
+        trailers: from.trailers().await?,
+    })
 }

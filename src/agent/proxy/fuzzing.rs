@@ -18,12 +18,19 @@ const ANSWER_DELAY: Duration = Duration::from_secs(1);
 const CLOSE_DELAY: Duration = Duration::from_secs(5);
 const PROXY_TIMEOUT: Duration = Duration::from_mins(10);
 
-const FAULTS: [Act; 5] =
-    [Act::DropAnswer, Act::Refuse, Act::Delay { by: 500 }, Act::Hold { at: Side::Request }, Act::Hold { at: Side::Answer }];
+const FAULTS: [Act; 5] = [
+    Act::DropAnswer,
+    Act::Refuse,
+    Act::Delay { by: 500 },
+    Act::Hold { at: Side::Request },
+    Act::Hold { at: Side::Answer },
+];
 
 /// The first byte selects a fault, and the second says how many of the others are from kubeadm. The rest is from etcd.
 pub(crate) fn check_proxy_frames(input: &[u8]) {
-    let [fault, length, frames @ ..] = input else { return };
+    let [fault, length, frames @ ..] = input else {
+        return;
+    };
     let (from_kubeadm, from_etcd) = frames.split_at(frames.len().min(usize::from(*length)));
     let from_kubeadm = [CLIENT_PREFACE, from_kubeadm].concat();
     let script = script_with(FAULTS.get(usize::from(*fault % 8)).copied());
@@ -32,10 +39,23 @@ pub(crate) fn check_proxy_frames(input: &[u8]) {
     let (etcd, to_etcd) = duplex(BUFFER_BYTES);
     let ignore_reports: Tell = Arc::new(drop);
 
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build().expect("a runtime");
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .expect("a runtime");
     let (ended, (), ()) = runtime.block_on(async {
         tokio::join!(
-            timeout(PROXY_TIMEOUT, link(to_kubeadm, to_etcd, "10.0.0.2:2379", &script, &ignore_reports)),
+            timeout(
+                PROXY_TIMEOUT,
+                link(
+                    to_kubeadm,
+                    to_etcd,
+                    "10.0.0.2:2379",
+                    &script,
+                    &ignore_reports
+                )
+            ),
             send_and_close(kubeadm, &from_kubeadm, Duration::ZERO),
             send_and_close(etcd, from_etcd, ANSWER_DELAY),
         )
@@ -46,7 +66,15 @@ pub(crate) fn check_proxy_frames(input: &[u8]) {
 fn script_with(fault: Option<Act>) -> Script {
     let script = Script::default();
     if let Some(act) = fault {
-        script.add(Disturb { key: "f".into(), id: "f".into(), method: "MemberAdd".into(), endpoints: Vec::new(), nth: 1, times: 1, act });
+        script.add(Disturb {
+            key: "f".into(),
+            id: "f".into(),
+            method: "MemberAdd".into(),
+            endpoints: Vec::new(),
+            nth: 1,
+            times: 1,
+            act,
+        });
     }
     script
 }

@@ -19,16 +19,30 @@ const LAST_WORDS: Duration = Duration::from_secs(1);
 ///
 /// # Errors
 /// Why an HTTP/2 connection could not be established.
-pub(super) async fn link<C, E>(client: C, etcd: E, endpoint: &str, script: &Script, tell: &Tell) -> Result<(), h2::Error>
+pub(super) async fn link<C, E>(
+    client: C,
+    etcd: E,
+    endpoint: &str,
+    script: &Script,
+    tell: &Tell,
+) -> Result<(), h2::Error>
 where
     C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
     let mut server = h2::server::handshake(client).await?;
-    let (upstream, connection) = h2::client::Builder::new().enable_push(false).handshake::<_, Bytes>(etcd).await?;
+    let (upstream, connection) = h2::client::Builder::new()
+        .enable_push(false)
+        .handshake::<_, Bytes>(etcd)
+        .await?;
     let mut driver = JoinSet::new();
     driver.spawn(connection);
-    let way = Way { endpoint: endpoint.to_owned(), upstream, script: script.clone(), tell: tell.clone() };
+    let way = Way {
+        endpoint: endpoint.to_owned(),
+        upstream,
+        script: script.clone(),
+        tell: tell.clone(),
+    };
     let mut calls = JoinSet::new();
     // calls that only the end of kubeadm's connection may end, as it would be without the proxy
     let mut kept = Vec::new();
@@ -57,6 +71,9 @@ where
         return Ok(());
     }
     drop(server);
-    let _ = timeout(ORPHANS, async { while calls.join_next().await.is_some() {} }).await;
+    let _ = timeout(ORPHANS, async {
+        while calls.join_next().await.is_some() {}
+    })
+    .await;
     Ok(())
 }

@@ -45,12 +45,18 @@ pub(super) async fn remove() -> Result<(), String> {
 async fn nft(rules: &str) -> Result<(), String> {
     let told = |e: std::io::Error| {
         if e.kind() == std::io::ErrorKind::NotFound {
-            return "there is no nft in this image, which redirects kubeadm's calls to the proxy".to_owned();
+            return "there is no nft in this image, which redirects kubeadm's calls to the proxy"
+                .to_owned();
         }
         format!("nft: {e}")
     };
     let mut command = Command::new("nft");
-    command.args(["-f", "-"]).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
+    command
+        .args(["-f", "-"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .kill_on_drop(true);
     let run = async {
         let mut child = command.spawn().map_err(told)?;
         if let Some(mut input) = child.stdin.take() {
@@ -60,7 +66,12 @@ async fn nft(rules: &str) -> Result<(), String> {
         if output.status.success() {
             return Ok(());
         }
-        Err(format!("nft: {}", String::from_utf8_lossy(&output.stderr).trim()))
+        Err(format!(
+            "nft: {}",
+            String::from_utf8_lossy(&output.stderr).trim()
+        ))
     };
-    timeout(LIMIT, run).await.map_err(|_| "nft: no answer in time")?
+    timeout(LIMIT, run)
+        .await
+        .map_err(|_| "nft: no answer in time")?
 }

@@ -56,7 +56,8 @@ impl Act {
 
 impl Disturb {
     fn is_about(&self, method: &str, endpoint: &str) -> bool {
-        self.method == method && (self.endpoints.is_empty() || self.endpoints.iter().any(|wanted| wanted == endpoint))
+        self.method == method
+            && (self.endpoints.is_empty() || self.endpoints.iter().any(|wanted| wanted == endpoint))
     }
 }
 
@@ -85,22 +86,32 @@ pub(super) struct Entry {
 impl Script {
     /// Adds a fault.
     pub(in crate::agent) fn add(&self, disturb: Disturb) {
-        lock(&self.0).push(Entry { disturb, seen: 0, lifted: CancellationToken::new() });
+        lock(&self.0).push(Entry {
+            disturb,
+            seen: 0,
+            lifted: CancellationToken::new(),
+        });
     }
 
     /// Ends a fault: calls that it holds continue, and later calls are not changed.
     pub(in crate::agent) fn lift(&self, key: &str) {
-        lock(&self.0).extract_if(.., |entry| entry.disturb.key == key).for_each(|entry| entry.lifted.cancel());
+        lock(&self.0)
+            .extract_if(.., |entry| entry.disturb.key == key)
+            .for_each(|entry| entry.lifted.cancel());
     }
 
     /// Ends all faults.
     pub(super) fn clear(&self) {
-        lock(&self.0).drain(..).for_each(|entry| entry.lifted.cancel());
+        lock(&self.0)
+            .drain(..)
+            .for_each(|entry| entry.lifted.cancel());
     }
 
     /// May a fault change the answer to such a call?
     pub(super) fn waits_for(&self, method: &str, endpoint: &str) -> bool {
-        lock(&self.0).iter().any(|entry| entry.disturb.act.waits() && entry.disturb.is_about(method, endpoint))
+        lock(&self.0)
+            .iter()
+            .any(|entry| entry.disturb.act.waits() && entry.disturb.is_about(method, endpoint))
     }
 
     /// The faults that apply to a call on this side. `Answer`: etcd has executed the call.
@@ -108,7 +119,8 @@ impl Script {
         let mut struck = Vec::new();
         for entry in &mut *lock(&self.0) {
             let disturb = &entry.disturb;
-            if disturb.act.waits() != (side == Side::Answer) || !disturb.is_about(method, endpoint) {
+            if disturb.act.waits() != (side == Side::Answer) || !disturb.is_about(method, endpoint)
+            {
                 continue;
             }
             entry.seen = entry.seen.saturating_add(1);
@@ -126,7 +138,15 @@ mod tests {
 
     fn disturb(id: &str, nth: u32, times: u32, endpoints: &[&str]) -> Disturb {
         let endpoints = endpoints.iter().map(|text| (*text).to_owned()).collect();
-        Disturb { key: id.into(), id: id.into(), method: "MemberAdd".into(), endpoints, nth, times, act: Act::Refuse }
+        Disturb {
+            key: id.into(),
+            id: id.into(),
+            method: "MemberAdd".into(),
+            endpoints,
+            nth,
+            times,
+            act: Act::Refuse,
+        }
     }
 
     #[test]
@@ -135,7 +155,11 @@ mod tests {
         script.add(disturb("second", 2, 2, &[]));
         script.add(disturb("there", 1, 1, &["b:2379"]));
         let met = |method: &str, endpoint: &str| {
-            script.strike(method, endpoint, Side::Request).into_iter().map(|struck| struck.disturb.id).collect::<Vec<_>>()
+            script
+                .strike(method, endpoint, Side::Request)
+                .into_iter()
+                .map(|struck| struck.disturb.id)
+                .collect::<Vec<_>>()
         };
         assert_eq!(met("MemberAdd", "a:2379"), [""; 0]);
         assert_eq!(met("MemberList", "b:2379"), [""; 0]);
@@ -152,6 +176,10 @@ mod tests {
         assert!(!struck[0].lifted.is_cancelled());
         script.lift("held");
         assert!(struck[0].lifted.is_cancelled());
-        assert!(script.strike("MemberAdd", "a:2379", Side::Request).is_empty());
+        assert!(
+            script
+                .strike("MemberAdd", "a:2379", Side::Request)
+                .is_empty()
+        );
     }
 }

@@ -25,9 +25,16 @@ use crate::sys::wait::timeout;
 const CONNECT: Duration = Duration::from_secs(10);
 
 /// Runs the proxy until stopped.
-pub(in crate::agent) async fn serve(pki: &Path, script: Script, publish: Tell, stop: &CancellationToken) -> Result<(), String> {
+pub(in crate::agent) async fn serve(
+    pki: &Path,
+    script: Script,
+    publish: Tell,
+    stop: &CancellationToken,
+) -> Result<(), String> {
     let told = |e: std::io::Error| format!("cannot listen: {e}");
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(told)?;
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+        .await
+        .map_err(told)?;
     let port = listener.local_addr().map_err(told)?.port();
     rules::lead_to(port).await?;
     publish(CallResult::Proxying { port });
@@ -41,7 +48,12 @@ pub(in crate::agent) async fn serve(pki: &Path, script: Script, publish: Tell, s
     ended.and(removed)
 }
 
-async fn accept(listener: &TcpListener, trust: Arc<Trust>, script: &Script, publish: &Tell) -> std::io::Result<()> {
+async fn accept(
+    listener: &TcpListener,
+    trust: Arc<Trust>,
+    script: &Script,
+    publish: &Tell,
+) -> std::io::Result<()> {
     let mut links = JoinSet::new();
     loop {
         tokio::select! {
@@ -62,14 +74,26 @@ async fn accept(listener: &TcpListener, trust: Arc<Trust>, script: &Script, publ
 
 /// The address that kubeadm wanted to connect to.
 fn meant_for(stream: &TcpStream) -> Option<SocketAddrV4> {
-    SockRef::from(stream).original_dst_v4().ok()?.as_socket_ipv4()
+    SockRef::from(stream)
+        .original_dst_v4()
+        .ok()?
+        .as_socket_ipv4()
 }
 
 /// Connects to etcd first; if that fails, kubeadm's connection ends too.
-async fn carry(stream: TcpStream, address: SocketAddrV4, trust: &Trust, script: &Script, publish: &Tell) -> Result<(), String> {
+async fn carry(
+    stream: TcpStream,
+    address: SocketAddrV4,
+    trust: &Trust,
+    script: &Script,
+    publish: &Tell,
+) -> Result<(), String> {
     let told = |e: std::io::Error| e.to_string();
     let _ = stream.set_nodelay(true);
-    let etcd = timeout(CONNECT, dial(address)).await.map_err(|_| "no connection in time")?.map_err(told)?;
+    let etcd = timeout(CONNECT, dial(address))
+        .await
+        .map_err(|_| "no connection in time")?
+        .map_err(told)?;
     join(stream, etcd, address, trust, script, publish).await
 }
 
@@ -97,10 +121,20 @@ where
     let (server, as_client) = trust.at(*address.ip())?;
     let name = ServerName::IpAddress(IpAddr::V4(*address.ip()).into());
     let shake = async {
-        let etcd = TlsConnector::from(as_client).connect(name, etcd).await.map_err(|e| format!("etcd: {e}"))?;
-        let client = TlsAcceptor::from(server).accept(client).await.map_err(|e| format!("kubeadm: {e}"))?;
+        let etcd = TlsConnector::from(as_client)
+            .connect(name, etcd)
+            .await
+            .map_err(|e| format!("etcd: {e}"))?;
+        let client = TlsAcceptor::from(server)
+            .accept(client)
+            .await
+            .map_err(|e| format!("kubeadm: {e}"))?;
         Ok::<_, String>((client, etcd))
     };
-    let (client, etcd) = timeout(CONNECT, shake).await.map_err(|_| "no handshake in time")??;
-    link(client, etcd, &address.to_string(), script, publish).await.map_err(|e| e.to_string())
+    let (client, etcd) = timeout(CONNECT, shake)
+        .await
+        .map_err(|_| "no handshake in time")??;
+    link(client, etcd, &address.to_string(), script, publish)
+        .await
+        .map_err(|e| e.to_string())
 }

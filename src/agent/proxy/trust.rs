@@ -41,11 +41,16 @@ fn settings(ca: &[u8], key: &[u8], address: Ipv4Addr) -> Result<Settings, Box<dy
     let authority = Authority::read(&String::from_utf8_lossy(ca), key)?;
     let name = "joinder-proxy";
     // Go sends no server name when it connects to an address, so each address needs its own certificate
-    let member = authority.issue(&Leaf { addresses: vec![address.into()], ..Leaf::new(name, Usage::Both) })?;
+    let member = authority.issue(&Leaf {
+        addresses: vec![address.into()],
+        ..Leaf::new(name, Usage::Both)
+    })?;
     let kubeadm = authority.issue(&Leaf::new(name, Usage::Client))?;
     let (chain, key) = tls::pair(member.cert.as_bytes(), member.key.as_bytes())?;
     // no client authentication: etcd decides who may connect
-    let mut server = ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key)?;
+    let mut server = ServerConfig::builder()
+        .with_no_client_auth()
+        .with_single_cert(chain, key)?;
     let mut client = tls::client(ca, kubeadm.cert.as_bytes(), kubeadm.key.as_bytes())?;
     server.alpn_protocols = vec![PROTOCOL.to_vec()];
     client.alpn_protocols = vec![PROTOCOL.to_vec()];

@@ -175,16 +175,31 @@ pub(super) fn blocking(facts: &Facts, has_kubernetes: bool) -> Vec<Check> {
             ("cgroups", cgroups(facts)),
             ("capabilities", capabilities(facts)),
             ("/dev/kmsg", kmsg(facts)),
-            ("inotify instances", inotify_instances(&Facts { inotify_in_use: 0, ..facts.clone() })),
+            (
+                "inotify instances",
+                inotify_instances(&Facts {
+                    inotify_in_use: 0,
+                    ..facts.clone()
+                }),
+            ),
         ]);
     }
 
-    checks.into_iter().filter(|(_, check)| check.verdict == Verdict::Fail).map(|(name, check)| Check { name, ..check }).collect()
+    checks
+        .into_iter()
+        .filter(|(_, check)| check.verdict == Verdict::Fail)
+        .map(|(name, check)| Check { name, ..check })
+        .collect()
 }
 
 /// The result of a check, which gets its name from [`all`].
 fn check(verdict: Verdict, saw: impl Into<String>) -> Check {
-    Check { name: "", verdict, saw: saw.into(), fix: None }
+    Check {
+        name: "",
+        verdict,
+        saw: saw.into(),
+        fix: None,
+    }
 }
 
 impl Check {
@@ -205,7 +220,9 @@ const ELSEWHERE: &str = "the engine's machine cannot be inspected from here";
 
 /// Fails below `need`, warns below 1.5 times `need`.
 fn amount(has: Option<u64>, need: u64, show: impl Fn(u64) -> String) -> Check {
-    let Some(has) = has else { return not_known(ELSEWHERE) };
+    let Some(has) = has else {
+        return not_known(ELSEWHERE);
+    };
     let verdict = if has < need {
         Verdict::Fail
     } else if has < need + need / 2 {
@@ -217,38 +234,63 @@ fn amount(has: Option<u64>, need: u64, show: impl Fn(u64) -> String) -> Check {
 }
 
 fn bytes(n: u64) -> String {
-    if n < GIB { format!("{} MiB", n / MIB) } else { format!("{}.{} GiB", n / GIB, n % GIB * 10 / GIB) }
+    if n < GIB {
+        format!("{} MiB", n / MIB)
+    } else {
+        format!("{}.{} GiB", n / GIB, n % GIB * 10 / GIB)
+    }
 }
 
 /// A practically unlimited value is not printed with its nineteen digits.
 fn count(n: u64) -> String {
-    if n > u64::from(u32::MAX) { "unlimited".into() } else { n.to_string() }
+    if n > u64::from(u32::MAX) {
+        "unlimited".into()
+    } else {
+        n.to_string()
+    }
 }
 
 fn engine(facts: &Facts) -> Check {
     let Some(engine) = &facts.engine else {
-        let usual = (facts.trouble.as_str(), "start the engine, or name its socket in DOCKER_HOST");
+        let usual = (
+            facts.trouble.as_str(),
+            "start the engine, or name its socket in DOCKER_HOST",
+        );
         let (said, hint) = facts.trouble.split_once("\nhint: ").unwrap_or(usual);
         return check(Verdict::Fail, said).fix(hint);
     };
 
-    let address = facts.endpoint.as_ref().map(|endpoint| format!(" at {endpoint}")).unwrap_or_default();
+    let address = facts
+        .endpoint
+        .as_ref()
+        .map(|endpoint| format!(" at {endpoint}"))
+        .unwrap_or_default();
     let description = format!("{}{address}", engine.describe());
     if engine.host.rootless {
-        return check(Verdict::Warn, format!("{description}, rootless: not tested with joinder"))
-            .fix("use an engine that runs as root: DOCKER_HOST=unix:///var/run/docker.sock");
+        return check(
+            Verdict::Warn,
+            format!("{description}, rootless: not tested with joinder"),
+        )
+        .fix("use an engine that runs as root: DOCKER_HOST=unix:///var/run/docker.sock");
     }
     check(Verdict::Ok, description)
 }
 
 /// Nodes run joinder itself, and share its clock.
 fn machine(facts: &Facts) -> Check {
-    let Some(engine) = &facts.engine else { return not_known("the engine does not answer") };
+    let Some(engine) = &facts.engine else {
+        return not_known("the engine does not answer");
+    };
     let (kernel, own_arch) = (&engine.host.kernel, arch());
-    let Some(own_kernel) = facts.own_kernel.as_ref().filter(|_| !kernel.is_empty()) else { return not_known("its kernel is not known") };
+    let Some(own_kernel) = facts.own_kernel.as_ref().filter(|_| !kernel.is_empty()) else {
+        return not_known("its kernel is not known");
+    };
 
     if kernel != own_kernel {
-        let launcher = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/install.md#as-a-container");
+        let launcher = concat!(
+            env!("CARGO_PKG_REPOSITORY"),
+            "/blob/main/docs/install.md#as-a-container"
+        );
         return check(
             Verdict::Fail,
             format!("another machine or a virtual one, with another clock: its kernel is {kernel}, not {own_kernel}"),
@@ -256,8 +298,14 @@ fn machine(facts: &Facts) -> Check {
         .fix(format!("run joinder on that machine, or use `joinder-in-docker` in its place: {launcher}"));
     }
     if !engine.arch.is_empty() && engine.arch != own_arch {
-        return check(Verdict::Fail, format!("its processor is {}, but this joinder is for {own_arch}", engine.arch))
-            .fix(format!("install joinder for {}", engine.arch));
+        return check(
+            Verdict::Fail,
+            format!(
+                "its processor is {}, but this joinder is for {own_arch}",
+                engine.arch
+            ),
+        )
+        .fix(format!("install joinder for {}", engine.arch));
     }
     check(Verdict::Ok, format!("this one: Linux {kernel}, {own_arch}"))
 }
@@ -271,8 +319,13 @@ fn linking(facts: &Facts) -> Check {
 }
 
 fn cgroups(facts: &Facts) -> Check {
-    let Some(engine) = &facts.engine else { return not_known("the engine does not answer") };
-    let saw = format!("v{}, driver {}", engine.cgroup_version, engine.host.cgroup_driver);
+    let Some(engine) = &facts.engine else {
+        return not_known("the engine does not answer");
+    };
+    let saw = format!(
+        "v{}, driver {}",
+        engine.cgroup_version, engine.host.cgroup_driver
+    );
     match (engine.cgroup_version.as_str(), engine.host.cgroup_driver.as_str()) {
         (_, "none") => check(Verdict::Fail, saw)
             .fix("let the engine manage control groups: run it as root, or delegate them to its user (systemd: Delegate=yes)"),
@@ -282,10 +335,22 @@ fn cgroups(facts: &Facts) -> Check {
 }
 
 fn capabilities(facts: &Facts) -> Check {
-    let Some(has) = facts.capabilities else { return not_known("the engine's process cannot be inspected from here") };
-    let lacks: Vec<&str> = NUMBERS.iter().filter(|(_, bit)| has >> bit & 1 == 0).map(|(name, _)| *name).collect();
+    let Some(has) = facts.capabilities else {
+        return not_known("the engine's process cannot be inspected from here");
+    };
+    let lacks: Vec<&str> = NUMBERS
+        .iter()
+        .filter(|(_, bit)| has >> bit & 1 == 0)
+        .map(|(name, _)| *name)
+        .collect();
     if lacks.is_empty() {
-        return check(Verdict::Ok, format!("the engine can grant the default set and {}", CAPABILITIES.join(", ")));
+        return check(
+            Verdict::Ok,
+            format!(
+                "the engine can grant the default set and {}",
+                CAPABILITIES.join(", ")
+            ),
+        );
     }
     check(Verdict::Fail, format!("the engine itself lacks {}", lacks.join(", "))).fix(
         "start the engine with them; if it runs in a container, start that with `--cap-add` for each one (see docs/reference/platforms.md)",
@@ -296,31 +361,42 @@ fn kmsg(facts: &Facts) -> Check {
     match facts.kmsg {
         None => not_known(ELSEWHERE),
         Some(true) => check(Verdict::Ok, "there"),
-        Some(false) => check(Verdict::Fail, "missing; the kubelet exits without it").fix("sudo mknod -m 600 /dev/kmsg c 1 11"),
+        Some(false) => check(Verdict::Fail, "missing; the kubelet exits without it")
+            .fix("sudo mknod -m 600 /dev/kmsg c 1 11"),
     }
 }
 
 fn image(facts: &Facts) -> Check {
     match &facts.image {
         None => not_known("the engine does not answer"),
-        Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image))) => check(Verdict::Ok, reference(image)),
-        Some(Ok(NodeImage::Published(image))) => check(Verdict::Warn, format!("not built yet; the engine will pull {image}"))
-            .fix("without access to a registry: joinder build node-image"),
+        Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image))) => {
+            check(Verdict::Ok, reference(image))
+        }
+        Some(Ok(NodeImage::Published(image))) => check(
+            Verdict::Warn,
+            format!("not built yet; the engine will pull {image}"),
+        )
+        .fix("without access to a registry: joinder build node-image"),
         Some(Err(why)) => {
-            let (why, fix) = why.split_once("\nhint: ").unwrap_or((why, "joinder build node-image"));
+            let (why, fix) = why
+                .split_once("\nhint: ")
+                .unwrap_or((why, "joinder build node-image"));
             check(Verdict::Fail, why).fix(fix)
         }
     }
 }
 
 fn memory(facts: &Facts) -> Check {
-    amount(facts.memory, MEMORY_PER_NODE * facts.nodes, bytes).fix("stop other programs, or use fewer nodes")
+    amount(facts.memory, MEMORY_PER_NODE * facts.nodes, bytes)
+        .fix("stop other programs, or use fewer nodes")
 }
 
 fn disk(facts: &Facts) -> Check {
     let need = match &facts.image {
         Some(Ok(NodeImage::Published(_))) => DISK_PER_NODE_OF_KIND * facts.nodes + DISK_FOR_PULL,
-        Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image))) if !image.labels.contains_key(label::IMAGE) => {
+        Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image)))
+            if !image.labels.contains_key(label::IMAGE) =>
+        {
             DISK_PER_NODE_OF_KIND * facts.nodes
         }
         _ => DISK_PER_NODE * facts.nodes,
@@ -329,28 +405,54 @@ fn disk(facts: &Facts) -> Check {
 }
 
 fn inotify_instances(facts: &Facts) -> Check {
-    let is_v2 = facts.engine.as_ref().is_some_and(|engine| engine.cgroup_version == "2");
-    let each = if is_v2 { INOTIFY_INSTANCES_PER_NODE_V2 } else { INOTIFY_INSTANCES_PER_NODE };
+    let is_v2 = facts
+        .engine
+        .as_ref()
+        .is_some_and(|engine| engine.cgroup_version == "2");
+    let each = if is_v2 {
+        INOTIFY_INSTANCES_PER_NODE_V2
+    } else {
+        INOTIFY_INSTANCES_PER_NODE
+    };
     let need = INOTIFY_INSTANCES_BASE + each * facts.nodes;
-    let left = facts.inotify_limit.map(|limit| limit.saturating_sub(facts.inotify_in_use));
+    let left = facts
+        .inotify_limit
+        .map(|limit| limit.saturating_sub(facts.inotify_in_use));
 
-    amount(left, need, count).fix(sysctl_command("fs.inotify.max_user_instances", (4 * need).max(8192)))
+    amount(left, need, count).fix(sysctl_command(
+        "fs.inotify.max_user_instances",
+        (4 * need).max(8192),
+    ))
 }
 
 /// The same check as a warning before nodes are made.
 pub(super) fn inotify_warning(facts: &Facts) -> Option<String> {
-    let Check { verdict: Verdict::Fail, saw, fix: Some(fix), .. } = inotify_instances(facts) else { return None };
-    Some(format!("too few inotify instances for this cluster ({saw}): kubelets may keep restarting. To raise the limit: {fix}"))
+    let Check {
+        verdict: Verdict::Fail,
+        saw,
+        fix: Some(fix),
+        ..
+    } = inotify_instances(facts)
+    else {
+        return None;
+    };
+    Some(format!(
+        "too few inotify instances for this cluster ({saw}): kubelets may keep restarting. To raise the limit: {fix}"
+    ))
 }
 
 fn inotify_watches(facts: &Facts) -> Check {
     let need = INOTIFY_WATCHES_PER_NODE * facts.nodes;
-    amount(facts.inotify_watches, need, count).fix(sysctl_command("fs.inotify.max_user_watches", need.max(524_288)))
+    amount(facts.inotify_watches, need, count).fix(sysctl_command(
+        "fs.inotify.max_user_watches",
+        need.max(524_288),
+    ))
 }
 
 fn open_files(facts: &Facts) -> Check {
     let need = FILES_PER_NODE * facts.nodes;
-    amount(facts.files_left, need, count).fix(sysctl_command("fs.file-max", (10 * need).max(1_000_000)))
+    amount(facts.files_left, need, count)
+        .fix(sysctl_command("fs.file-max", (10 * need).max(1_000_000)))
 }
 
 /// Changes a setting of the kernel now and at each boot. `sysctl -w` prints a line in the file's format.
@@ -361,7 +463,9 @@ fn sysctl_command(setting: &str, value: u64) -> String {
 fn own_files(facts: &Facts) -> Check {
     let (base, each) = OWN_FILES;
     let need = base + each * facts.nodes;
-    let Some(has) = facts.own_files else { return not_known("/proc/self/limits does not say") };
+    let Some(has) = facts.own_files else {
+        return not_known("/proc/self/limits does not say");
+    };
     amount(Some(has), need, count).fix(format!("ulimit -n {}", (4 * need).max(1024)))
 }
 
@@ -374,7 +478,8 @@ fn subnets(facts: &Facts) -> Check {
     let saw = |free: usize| format!("{free} of 256 in {} are free", cluster::RANGE);
     match facts.subnets {
         None => not_known("the engine does not answer"),
-        Some(0) => check(Verdict::Fail, saw(0)).fix("joinder gc; docker network prune; or set another `subnet` for the cluster"),
+        Some(0) => check(Verdict::Fail, saw(0))
+            .fix("joinder gc; docker network prune; or set another `subnet` for the cluster"),
         Some(few @ 1..=8) => check(Verdict::Warn, saw(few)).fix("joinder gc; docker network prune"),
         Some(free) => check(Verdict::Ok, saw(free)),
     }
@@ -384,19 +489,36 @@ fn proxies(facts: &Facts) -> Check {
     if facts.proxies.is_empty() {
         return check(Verdict::Ok, "no proxy set");
     }
-    let set: Vec<&str> = facts.proxies.iter().map(|(name, _)| name.as_str()).collect();
+    let set: Vec<&str> = facts
+        .proxies
+        .iter()
+        .map(|(name, _)| name.as_str())
+        .collect();
     let set = set.join(", ");
     let range = cluster::span(cluster::RANGE);
-    let covers =
-        |entry: &str| entry.trim() == "*" || (cluster::span(entry).zip(range)).is_some_and(|(own, all)| own.0 <= all.0 && all.1 <= own.1);
+    let covers = |entry: &str| {
+        entry.trim() == "*"
+            || (cluster::span(entry).zip(range))
+                .is_some_and(|(own, all)| own.0 <= all.0 && all.1 <= own.1)
+    };
     if facts.no_proxy.split(',').any(covers) {
-        return check(Verdict::Ok, format!("{set} set; NO_PROXY contains the clusters' subnets"));
+        return check(
+            Verdict::Ok,
+            format!("{set} set; NO_PROXY contains the clusters' subnets"),
+        );
     }
     let saw = format!(
         "{set} set, but NO_PROXY lacks the clusters' subnets: kubectl with an internal kubeconfig, and commands in workflows, would use the proxy"
     );
-    let before = if facts.no_proxy.is_empty() { String::new() } else { format!("{},", facts.no_proxy) };
-    check(Verdict::Warn, saw).fix(format!("export NO_PROXY={before}localhost,127.0.0.1,{}", cluster::RANGE))
+    let before = if facts.no_proxy.is_empty() {
+        String::new()
+    } else {
+        format!("{},", facts.no_proxy)
+    };
+    check(Verdict::Warn, saw).fix(format!(
+        "export NO_PROXY={before}localhost,127.0.0.1,{}",
+        cluster::RANGE
+    ))
 }
 
 #[cfg(test)]
@@ -407,10 +529,21 @@ mod tests {
 
     /// A machine that passes all checks.
     fn well() -> Facts {
-        let host = Host { kernel: "6.1".into(), store: "/var/lib/docker".into(), cgroup_driver: "cgroupfs".into(), ..Host::default() };
+        let host = Host {
+            kernel: "6.1".into(),
+            store: "/var/lib/docker".into(),
+            cgroup_driver: "cgroupfs".into(),
+            ..Host::default()
+        };
         Facts {
             nodes: 3,
-            engine: Some(Engine { name: "Docker 20.10".into(), api: "1.41".into(), cgroup_version: "1".into(), arch: arch().into(), host }),
+            engine: Some(Engine {
+                name: "Docker 20.10".into(),
+                api: "1.41".into(),
+                cgroup_version: "1".into(),
+                arch: arch().into(),
+                host,
+            }),
             endpoint: None,
             own_kernel: Some("6.1".into()),
             is_dynamic: false,
@@ -447,15 +580,28 @@ mod tests {
     }
 
     fn blocking_names(facts: &Facts, has_kubernetes: bool) -> Vec<&'static str> {
-        blocking(facts, has_kubernetes).iter().map(|check| check.name).collect()
+        blocking(facts, has_kubernetes)
+            .iter()
+            .map(|check| check.name)
+            .collect()
     }
 
     #[test]
     fn three_nodes_need_more_than_the_usual_128_inotify_instances_on_cgroup_v2_only() {
-        let v1 = Facts { inotify_limit: Some(128), inotify_in_use: 10, ..well() };
-        assert_eq!((inotify_warning(&v1), blocking(&v1, true)), (None, Vec::new()));
+        let v1 = Facts {
+            inotify_limit: Some(128),
+            inotify_in_use: 10,
+            ..well()
+        };
+        assert_eq!(
+            (inotify_warning(&v1), blocking(&v1, true)),
+            (None, Vec::new())
+        );
 
-        let v2 = Facts { inotify_limit: Some(128), ..engine_with(|e| e.cgroup_version = "2".into()) };
+        let v2 = Facts {
+            inotify_limit: Some(128),
+            ..engine_with(|e| e.cgroup_version = "2".into())
+        };
         let fix = "sudo sysctl -w fs.inotify.max_user_instances=8192 | sudo tee -a /etc/sysctl.d/99-joinder.conf";
         assert_eq!(blocking(&v2, true)[0].fix.as_deref(), Some(fix));
         assert_eq!(blocking(&Facts { nodes: 2, ..v2 }, true), []);
@@ -463,25 +609,47 @@ mod tests {
 
     #[test]
     fn instances_that_others_use_only_cause_a_warning() {
-        let busy = Facts { inotify_in_use: 8190, ..well() };
+        let busy = Facts {
+            inotify_in_use: 8190,
+            ..well()
+        };
         assert!(inotify_warning(&busy).is_some_and(|text| text.contains("(2, needed 85)")));
         assert_eq!(blocking(&busy, true), []);
     }
 
     #[test]
     fn etcd_alone_is_only_blocked_by_another_machine() {
-        let poor = Facts { capabilities: Some(0), kmsg: Some(false), inotify_limit: Some(1), memory: Some(1), ..well() };
-        assert_eq!(blocking_names(&poor, true), ["capabilities", "/dev/kmsg", "inotify instances"]);
+        let poor = Facts {
+            capabilities: Some(0),
+            kmsg: Some(false),
+            inotify_limit: Some(1),
+            memory: Some(1),
+            ..well()
+        };
+        assert_eq!(
+            blocking_names(&poor, true),
+            ["capabilities", "/dev/kmsg", "inotify instances"]
+        );
         assert_eq!(blocking(&poor, false), []);
 
-        assert_eq!(blocking_names(&engine_with(|e| e.host.kernel = "6.12-linuxkit".into()), false), ["engine's machine"]);
+        assert_eq!(
+            blocking_names(
+                &engine_with(|e| e.host.kernel = "6.12-linuxkit".into()),
+                false
+            ),
+            ["engine's machine"]
+        );
         assert_eq!(blocking(&engine_with(|e| e.host.kernel.clear()), true), []);
     }
 
     #[test]
     fn on_a_machine_where_all_is_well_all_is_ok() {
         for check in all(&well()) {
-            assert_eq!((check.verdict, &check.fix), (Verdict::Ok, &None), "{check:?}");
+            assert_eq!(
+                (check.verdict, &check.fix),
+                (Verdict::Ok, &None),
+                "{check:?}"
+            );
         }
     }
 
@@ -489,52 +657,218 @@ mod tests {
     fn each_check_fails_where_its_fact_is_bad_and_says_what_to_do() {
         let proxy = || vec![("HTTPS_PROXY".to_owned(), "http://proxy:3128".to_owned())];
         let cases: Vec<(&str, Verdict, Facts, &str)> = vec![
-            ("engine", Verdict::Fail, Facts { engine: None, trouble: "cannot reach it: no\nhint: start it".into(), ..well() }, "start it"),
-            ("engine", Verdict::Warn, engine_with(|e| e.host.rootless = true), "DOCKER_HOST"),
-            ("engine's machine", Verdict::Fail, engine_with(|e| e.host.kernel = "6.12-linuxkit".into()), "joinder-in-docker"),
-            ("engine's machine", Verdict::Fail, engine_with(|e| e.arch = "s390x".into()), "joinder for s390x"),
-            ("linking", Verdict::Warn, Facts { is_dynamic: true, ..well() }, "+crt-static"),
-            ("cgroups", Verdict::Fail, engine_with(|e| e.host.cgroup_driver = "none".into()), "Delegate"),
-            ("capabilities", Verdict::Fail, Facts { capabilities: Some(!(1 << 21)), ..well() }, "--cap-add"),
-            ("/dev/kmsg", Verdict::Fail, Facts { kmsg: Some(false), ..well() }, "mknod"),
+            (
+                "engine",
+                Verdict::Fail,
+                Facts {
+                    engine: None,
+                    trouble: "cannot reach it: no\nhint: start it".into(),
+                    ..well()
+                },
+                "start it",
+            ),
+            (
+                "engine",
+                Verdict::Warn,
+                engine_with(|e| e.host.rootless = true),
+                "DOCKER_HOST",
+            ),
+            (
+                "engine's machine",
+                Verdict::Fail,
+                engine_with(|e| e.host.kernel = "6.12-linuxkit".into()),
+                "joinder-in-docker",
+            ),
+            (
+                "engine's machine",
+                Verdict::Fail,
+                engine_with(|e| e.arch = "s390x".into()),
+                "joinder for s390x",
+            ),
+            (
+                "linking",
+                Verdict::Warn,
+                Facts {
+                    is_dynamic: true,
+                    ..well()
+                },
+                "+crt-static",
+            ),
+            (
+                "cgroups",
+                Verdict::Fail,
+                engine_with(|e| e.host.cgroup_driver = "none".into()),
+                "Delegate",
+            ),
+            (
+                "capabilities",
+                Verdict::Fail,
+                Facts {
+                    capabilities: Some(!(1 << 21)),
+                    ..well()
+                },
+                "--cap-add",
+            ),
+            (
+                "/dev/kmsg",
+                Verdict::Fail,
+                Facts {
+                    kmsg: Some(false),
+                    ..well()
+                },
+                "mknod",
+            ),
             (
                 "images",
                 Verdict::Fail,
-                Facts { image: Some(Err("no node image\nhint: joinder build node-image --kubernetes v1.36.3".into())), ..well() },
+                Facts {
+                    image: Some(Err(
+                        "no node image\nhint: joinder build node-image --kubernetes v1.36.3".into(),
+                    )),
+                    ..well()
+                },
                 "joinder build node-image --kubernetes v1.36.3",
             ),
             (
                 "images",
                 Verdict::Warn,
-                Facts { image: Some(Ok(NodeImage::Published("kindest/node:x".into()))), ..well() },
+                Facts {
+                    image: Some(Ok(NodeImage::Published("kindest/node:x".into()))),
+                    ..well()
+                },
                 "joinder build node-image",
             ),
-            ("memory", Verdict::Fail, Facts { memory: Some(GIB), ..well() }, "fewer nodes"),
-            ("memory", Verdict::Warn, Facts { memory: Some(3 * GIB), ..well() }, "fewer nodes"),
-            ("disk", Verdict::Fail, Facts { disk: Some(500 * MIB), ..well() }, "prune"),
-            ("disk", Verdict::Fail, Facts { disk: Some(2 * GIB), image: Some(Ok(NodeImage::Tagged(Image::default()))), ..well() }, "prune"),
-            ("inotify instances", Verdict::Fail, Facts { inotify_limit: Some(16), ..well() }, "sysctl -w fs.inotify.max_user_instances="),
-            ("inotify watches", Verdict::Fail, Facts { inotify_watches: Some(16), ..well() }, "sysctl -w fs.inotify.max_user_watches="),
-            ("open files", Verdict::Fail, Facts { files_left: Some(100), ..well() }, "sysctl -w fs.file-max="),
-            ("joinder's open files", Verdict::Fail, Facts { own_files: Some(20), ..well() }, "ulimit -n"),
-            ("a container's open files", Verdict::Fail, Facts { engine_files: Some(1024), ..well() }, "LimitNOFILE"),
-            ("subnets", Verdict::Fail, Facts { subnets: Some(0), ..well() }, "joinder gc"),
-            ("subnets", Verdict::Warn, Facts { subnets: Some(3), ..well() }, "joinder gc"),
+            (
+                "memory",
+                Verdict::Fail,
+                Facts {
+                    memory: Some(GIB),
+                    ..well()
+                },
+                "fewer nodes",
+            ),
+            (
+                "memory",
+                Verdict::Warn,
+                Facts {
+                    memory: Some(3 * GIB),
+                    ..well()
+                },
+                "fewer nodes",
+            ),
+            (
+                "disk",
+                Verdict::Fail,
+                Facts {
+                    disk: Some(500 * MIB),
+                    ..well()
+                },
+                "prune",
+            ),
+            (
+                "disk",
+                Verdict::Fail,
+                Facts {
+                    disk: Some(2 * GIB),
+                    image: Some(Ok(NodeImage::Tagged(Image::default()))),
+                    ..well()
+                },
+                "prune",
+            ),
+            (
+                "inotify instances",
+                Verdict::Fail,
+                Facts {
+                    inotify_limit: Some(16),
+                    ..well()
+                },
+                "sysctl -w fs.inotify.max_user_instances=",
+            ),
+            (
+                "inotify watches",
+                Verdict::Fail,
+                Facts {
+                    inotify_watches: Some(16),
+                    ..well()
+                },
+                "sysctl -w fs.inotify.max_user_watches=",
+            ),
+            (
+                "open files",
+                Verdict::Fail,
+                Facts {
+                    files_left: Some(100),
+                    ..well()
+                },
+                "sysctl -w fs.file-max=",
+            ),
+            (
+                "joinder's open files",
+                Verdict::Fail,
+                Facts {
+                    own_files: Some(20),
+                    ..well()
+                },
+                "ulimit -n",
+            ),
+            (
+                "a container's open files",
+                Verdict::Fail,
+                Facts {
+                    engine_files: Some(1024),
+                    ..well()
+                },
+                "LimitNOFILE",
+            ),
+            (
+                "subnets",
+                Verdict::Fail,
+                Facts {
+                    subnets: Some(0),
+                    ..well()
+                },
+                "joinder gc",
+            ),
+            (
+                "subnets",
+                Verdict::Warn,
+                Facts {
+                    subnets: Some(3),
+                    ..well()
+                },
+                "joinder gc",
+            ),
             (
                 "proxy variables",
                 Verdict::Warn,
-                Facts { proxies: proxy(), no_proxy: "localhost,10.96.0.0/12".into(), ..well() },
+                Facts {
+                    proxies: proxy(),
+                    no_proxy: "localhost,10.96.0.0/12".into(),
+                    ..well()
+                },
                 "export NO_PROXY=localhost,10.96.0.0/12,localhost,127.0.0.1,10.213.0.0/16",
             ),
         ];
-        let names: std::collections::BTreeSet<&str> = cases.iter().map(|(name, ..)| *name).collect();
+        let names: std::collections::BTreeSet<&str> =
+            cases.iter().map(|(name, ..)| *name).collect();
         for (name, verdict, facts, fix) in &cases {
-            let found: Vec<Check> = all(facts).into_iter().filter(|c| c.verdict != Verdict::Ok && c.name == *name).collect();
+            let found: Vec<Check> = all(facts)
+                .into_iter()
+                .filter(|c| c.verdict != Verdict::Ok && c.name == *name)
+                .collect();
             assert_eq!(found.len(), 1, "{name}");
             assert_eq!(found[0].verdict, *verdict, "{:?}", found[0]);
-            assert!(found[0].fix.as_ref().is_some_and(|f| f.contains(fix)), "{:?}", found[0]);
+            assert!(
+                found[0].fix.as_ref().is_some_and(|f| f.contains(fix)),
+                "{:?}",
+                found[0]
+            );
         }
-        assert_eq!(names, all(&well()).iter().map(|c| c.name).collect(), "each check has a case in which it is not fine");
+        assert_eq!(
+            names,
+            all(&well()).iter().map(|c| c.name).collect(),
+            "each check has a case in which it is not fine"
+        );
     }
 
     #[test]
@@ -555,20 +889,38 @@ mod tests {
             image: None,
             ..well()
         };
-        let fine: Vec<&str> = all(&blind).iter().filter(|c| c.verdict == Verdict::Ok).map(|c| c.name).collect();
+        let fine: Vec<&str> = all(&blind)
+            .iter()
+            .filter(|c| c.verdict == Verdict::Ok)
+            .map(|c| c.name)
+            .collect();
         assert_eq!(fine, ["linking", "proxy variables"]);
     }
 
     #[test]
     fn more_nodes_need_more() {
-        let failing = |nodes| all(&Facts { nodes, ..well() }).into_iter().filter(|c| c.verdict == Verdict::Fail).count();
-        assert!(failing(3) == 0 && failing(200) >= 2, "{} {}", failing(3), failing(200));
+        let failing = |nodes| {
+            all(&Facts { nodes, ..well() })
+                .into_iter()
+                .filter(|c| c.verdict == Verdict::Fail)
+                .count()
+        };
+        assert!(
+            failing(3) == 0 && failing(200) >= 2,
+            "{} {}",
+            failing(3),
+            failing(200)
+        );
     }
 
     #[test]
     fn a_no_proxy_that_has_the_subnets_is_fine() {
         for no_proxy in ["*", "10.0.0.0/8", "localhost, 10.213.0.0/16"] {
-            let facts = Facts { proxies: vec![("http_proxy".into(), "x".into())], no_proxy: no_proxy.into(), ..well() };
+            let facts = Facts {
+                proxies: vec![("http_proxy".into(), "x".into())],
+                no_proxy: no_proxy.into(),
+                ..well()
+            };
             assert_eq!(proxies(&facts).verdict, Verdict::Ok, "{no_proxy}");
         }
     }
@@ -576,7 +928,10 @@ mod tests {
     #[test]
     fn the_capabilities_of_a_node_all_have_a_number() {
         for capability in CAPABILITIES {
-            assert!(NUMBERS.iter().any(|(name, _)| name == capability), "{capability}");
+            assert!(
+                NUMBERS.iter().any(|(name, _)| name == capability),
+                "{capability}"
+            );
         }
     }
 }

@@ -20,7 +20,11 @@ pub(crate) async fn preflight(runtime: &dyn Runtime, topology: &Topology) -> any
 
     let facts = gather::of_engine(runtime.engine().await?, topology.nodes.len());
     let failures = checks::blocking(&facts, topology.etcd.is_none());
-    if failures.is_empty() { Ok(()) } else { Err(EnvironmentError(describe(&failures)).into()) }
+    if failures.is_empty() {
+        Ok(())
+    } else {
+        Err(EnvironmentError(describe(&failures)).into())
+    }
 }
 
 /// Warns if other programs use so many inotify instances that too few are left for `nodes` nodes.

@@ -17,13 +17,34 @@ pub(crate) async fn doctor(nodes: u8, output: Option<Output>) -> Ended {
     let checks = all(&facts);
     let failed = checks.iter().any(|c| c.verdict == Verdict::Fail);
     let unwell = checks.iter().filter(|c| c.verdict != Verdict::Ok);
-    let names = unwell.map(|c| format!("{}\n", c.name)).collect::<Vec<_>>().concat();
+    let names = unwell
+        .map(|c| format!("{}\n", c.name))
+        .collect::<Vec<_>>()
+        .concat();
     let text = plain(&checks.iter().map(line).collect::<String>());
-    show::data(output.unwrap_or(Output::Table), &names, &text, &json!({"nodes": nodes, "ok": !failed, "checks": checks}))?;
-    Ok(if failed { Exit::BadEnvironment } else { Exit::Passed })
+    show::data(
+        output.unwrap_or(Output::Table),
+        &names,
+        &text,
+        &json!({"nodes": nodes, "ok": !failed, "checks": checks}),
+    )?;
+    Ok(if failed {
+        Exit::BadEnvironment
+    } else {
+        Exit::Passed
+    })
 }
 
 fn line(check: &Check) -> String {
-    let fix = check.fix.as_ref().map(|fix| format!("{:11}fix: {fix}\n", "")).unwrap_or_default();
-    format!("{:<9}  {:<24}  {}\n{fix}", check.verdict.word(), check.name, check.saw)
+    let fix = check
+        .fix
+        .as_ref()
+        .map(|fix| format!("{:11}fix: {fix}\n", ""))
+        .unwrap_or_default();
+    format!(
+        "{:<9}  {:<24}  {}\n{fix}",
+        check.verdict.word(),
+        check.name,
+        check.saw
+    )
 }

@@ -7,4 +7,6 @@ pub(super) mod output;
 pub(super) mod test;
 pub(super) mod variant;
 
-pub(super) use called::{DEFAULT_NAME, InvokedAs, NO_HOME, kubeconfig_file, kubeconfig_path, version};
+pub(super) use called::{
+    DEFAULT_NAME, InvokedAs, NO_HOME, kubeconfig_file, kubeconfig_path, version,
+};

@@ -48,7 +48,10 @@ impl Tally {
         if let Event::CaseStarted { tasks, .. } = event {
             self.all += tasks.len();
         }
-        if let Event::TaskFinished { outcome, counts, .. } = event {
+        if let Event::TaskFinished {
+            outcome, counts, ..
+        } = event
+        {
             match outcome {
                 Outcome::Skipped { .. } => self.skipped += 1,
                 Outcome::Stopped => self.failed += 1,
@@ -60,8 +63,17 @@ impl Tally {
 
     /// kinder's last lines. A run only succeeds if its record is `whole`.
     pub(crate) fn closing(&self, took: Duration, whole: bool) -> String {
-        let Self { all, passed, failed, skipped } = self;
-        let word = if *failed == 0 && passed + skipped == *all && whole { "SUCCESS!" } else { "FAIL!" };
+        let Self {
+            all,
+            passed,
+            failed,
+            skipped,
+        } = self;
+        let word = if *failed == 0 && passed + skipped == *all && whole {
+            "SUCCESS!"
+        } else {
+            "FAIL!"
+        };
         format!(
             "Ran {} of {all} tasks in {:.3} seconds\n{word} -- {passed} tasks Passed | {failed} Failed | {skipped} Skipped\n\nsee junit_runner.xml and task logs files for more details\n\n",
             passed + failed,

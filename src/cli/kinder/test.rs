@@ -8,8 +8,10 @@ pub(crate) async fn workflow(args: WorkflowArgs) -> Ended {
     // kinder would stop without cleanup and without JUnit files, which is of no use
     let _ = args.exit_on_task_error;
     if args.config.is_dir() {
-        let what =
-            format!("{} is a folder, but CONFIG must be a file; `joinder run` runs all workflows in a folder", args.config.display());
+        let what = format!(
+            "{} is a folder, but CONFIG must be a file; `joinder run` runs all workflows in a folder",
+            args.config.display()
+        );
         return Err(Exit::Unexpected.because(anyhow::anyhow!(what)));
     }
     let run = RunArgs {

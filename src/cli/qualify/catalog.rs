@@ -50,7 +50,10 @@ const UPGRADE: &str = "lifecycle/upgrade";
 /// All cases of all examples. `versions`: the new and the old one.
 pub(super) fn tests(versions: Option<(&Version, &Version)>) -> Result<Vec<Test>, Failure> {
     let mut all = Vec::new();
-    for (path, loaded) in files::load(&TESTS.map(PathBuf::from), &files::request(&VarArgs::default()))? {
+    for (path, loaded) in files::load(
+        &TESTS.map(PathBuf::from),
+        &files::request(&VarArgs::default()),
+    )? {
         let workflow = path.display().to_string();
         let is_upgrade = workflow == UPGRADE;
         if is_upgrade && versions.is_some_and(|(new, old)| !can_upgrade(old, new)) {
@@ -59,13 +62,23 @@ pub(super) fn tests(versions: Option<(&Version, &Version)>) -> Result<Vec<Test>,
 
         let takes_version = loaded.vars.contains("kubernetes");
         for plan in loaded.plans {
-            let pairs: Vec<String> = plan.choice.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            let pairs: Vec<String> = plan
+                .choice
+                .iter()
+                .map(|(name, value)| format!("{name}={value}"))
+                .collect();
             let (case, options) = match versions {
-                Some((new, _)) if is_upgrade => (format!("to=v{new}"), vec!["--var".into(), format!("to=v{new}")]),
+                Some((new, _)) if is_upgrade => (
+                    format!("to=v{new}"),
+                    vec!["--var".into(), format!("to=v{new}")],
+                ),
                 _ if pairs.is_empty() => (String::new(), Vec::new()),
                 _ => (pairs.join(" "), vec!["--case".into(), pairs.join(",")]),
             };
-            let has_upgrade_step = plan.tasks.iter().any(|task| matches!(task.step, Step::Upgrade(_)));
+            let has_upgrade_step = plan
+                .tasks
+                .iter()
+                .any(|task| matches!(task.step, Step::Upgrade(_)));
             all.push(Test {
                 workflow: workflow.clone(),
                 case,
@@ -82,10 +95,18 @@ pub(super) fn tests(versions: Option<(&Version, &Version)>) -> Result<Vec<Test>,
 
 /// The cluster with the most Kubernetes nodes of all tests.
 pub(super) fn largest_cluster() -> Result<Option<Topology>, Failure> {
-    let workflows = files::load(&TESTS.map(PathBuf::from), &files::request(&VarArgs::default()))?;
-    let topologies = workflows.into_iter().flat_map(|(_, loaded)| loaded.plans).map(|plan| plan.topology);
+    let workflows = files::load(
+        &TESTS.map(PathBuf::from),
+        &files::request(&VarArgs::default()),
+    )?;
+    let topologies = workflows
+        .into_iter()
+        .flat_map(|(_, loaded)| loaded.plans)
+        .map(|plan| plan.topology);
 
-    Ok(topologies.filter(|topology| topology.etcd.is_none()).max_by_key(|topology| topology.nodes.len()))
+    Ok(topologies
+        .filter(|topology| topology.etcd.is_none())
+        .max_by_key(|topology| topology.nodes.len()))
 }
 
 /// kubeadm upgrades by one minor version at most.
@@ -95,8 +116,14 @@ fn can_upgrade(old: &Version, new: &Version) -> bool {
 
 /// Prints the tests, the most valuable first.
 pub(super) fn list(tests: &[Test], output: Output) -> Ended {
-    let rows = tests.iter().map(|test| [test.name(), test.summary.clone()]).collect();
-    let data: Value = tests.iter().map(|test| json!({"workflow": test.workflow, "case": test.case, "summary": test.summary})).collect();
+    let rows = tests
+        .iter()
+        .map(|test| [test.name(), test.summary.clone()])
+        .collect();
+    let data: Value = tests
+        .iter()
+        .map(|test| json!({"workflow": test.workflow, "case": test.case, "summary": test.summary}))
+        .collect();
     show::rows(output, ["TEST", "SUMMARY"], rows, &data)
 }
 
@@ -112,12 +139,21 @@ mod tests {
         let mut targets = Vec::new();
         for test in tests(Some((&new, &old))).expect("valid") {
             let args = test.arguments("v1.37.9", "first", Some("target"));
-            let vars = args.windows(2).filter(|two| two[0] == "--var").map(|two| pair(&two[1]).expect("a pair")).collect();
-            let loaded = files::load(&[test.workflow.into()], &files::request(&VarArgs { vars })).expect("valid");
+            let vars = args
+                .windows(2)
+                .filter(|two| two[0] == "--var")
+                .map(|two| pair(&two[1]).expect("a pair"))
+                .collect();
+            let loaded = files::load(&[test.workflow.into()], &files::request(&VarArgs { vars }))
+                .expect("valid");
 
             for task in &loaded[0].1.plans[0].tasks {
                 if let Step::Upgrade(upgrade) = &task.step {
-                    assert!(args.windows(2).any(|two| two == ["--upgrade-image", "target"]), "{args:?}");
+                    assert!(
+                        args.windows(2)
+                            .any(|two| two == ["--upgrade-image", "target"]),
+                        "{args:?}"
+                    );
                     targets.push(upgrade.to.clone());
                 }
             }

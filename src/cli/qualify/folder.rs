@@ -31,7 +31,10 @@ impl Folder {
 
     /// The artifacts of a round, and its log. Both sides may have the same version, so the name also tells their images apart.
     pub(super) fn round(&self, test: &Test, image: &UsedImage, round: usize) -> (PathBuf, PathBuf) {
-        let build = image.own_id.clone().unwrap_or_else(|| format!("etcd{}", image.etcd));
+        let build = image
+            .own_id
+            .clone()
+            .unwrap_or_else(|| format!("etcd{}", image.etcd));
         let name = format!("{} {} {build} {round}", test.name(), image.kubernetes);
         let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
         (self.0.join(&name), self.0.join(format!("{name}.log")))
@@ -40,12 +43,17 @@ impl Folder {
     /// Reads the ledger, if a test has written one. Returns what was left out, and why.
     pub(super) fn read_rounds(&self, comparison: &mut Comparison) -> std::io::Result<Vec<String>> {
         let ledger = self.ledger();
-        if ledger.exists() { comparison.read(&[ledger]) } else { Ok(Vec::new()) }
+        if ledger.exists() {
+            comparison.read(&[ledger])
+        } else {
+            Ok(Vec::new())
+        }
     }
 
     pub(super) fn write_page(&self, comparison: &Comparison) -> anyhow::Result<Finding> {
         let ((page, finding), path) = (comparison.page(), self.page());
-        write_atomic(&path, page.as_bytes(), 0o644).with_context(|| format!("cannot write {}", path.display()))?;
+        write_atomic(&path, page.as_bytes(), 0o644)
+            .with_context(|| format!("cannot write {}", path.display()))?;
         Ok(finding)
     }
 
@@ -57,11 +65,24 @@ impl Folder {
         fcntl(&folder, FcntlArg::F_SETFD(FdFlag::empty()))?;
 
         if is_locked(&folder) {
-            let what = format!("waiting for another `joinder qualify` in {}, or for its last test", dir.display());
+            let what = format!(
+                "waiting for another `joinder qualify` in {}, or for its last test",
+                dir.display()
+            );
             diag::say(&what);
-            let patience = Patience { limit: FOREVER, every: LOCK_INTERVAL, stop: stop.soft.clone() };
-            wait(what, &patience, async || if is_locked(&folder) { Attempt::NotYet("it still runs".into()) } else { Attempt::Done(()) })
-                .await?;
+            let patience = Patience {
+                limit: FOREVER,
+                every: LOCK_INTERVAL,
+                stop: stop.soft.clone(),
+            };
+            wait(what, &patience, async || {
+                if is_locked(&folder) {
+                    Attempt::NotYet("it still runs".into())
+                } else {
+                    Attempt::Done(())
+                }
+            })
+            .await?;
         }
         Ok(folder)
     }
@@ -81,11 +102,18 @@ mod tests {
         let (dir, stop) = (tempfile::tempdir().expect("a folder"), Stop::new());
         let folder = Folder(dir.path().to_owned());
         let held = folder.lock(&stop).await.expect("free");
-        let _test = tokio::process::Command::new("sleep").arg("60").kill_on_drop(true).spawn().expect("started");
+        let _test = tokio::process::Command::new("sleep")
+            .arg("60")
+            .kill_on_drop(true)
+            .spawn()
+            .expect("started");
 
         drop(held);
         stop.soft.cancel();
 
-        folder.lock(&stop).await.expect_err("it waits until it is stopped");
+        folder
+            .lock(&stop)
+            .await
+            .expect_err("it waits until it is stopped");
     }
 }

@@ -17,12 +17,28 @@ pub(super) struct ImagePair {
 
 impl ImagePair {
     /// Gets both images. A release keeps the etcd of the rounds that the comparison has.
-    pub(super) async fn provide(comparison: &Comparison, provider: &ImageProvider<'_>) -> anyhow::Result<Self> {
-        let new = provide(comparison.candidate(Side::New), comparison.etcd(Side::New), provider).await?;
-        let old = provide(comparison.candidate(Side::Old), comparison.etcd(Side::Old), provider).await?;
+    pub(super) async fn provide(
+        comparison: &Comparison,
+        provider: &ImageProvider<'_>,
+    ) -> anyhow::Result<Self> {
+        let new = provide(
+            comparison.candidate(Side::New),
+            comparison.etcd(Side::New),
+            provider,
+        )
+        .await?;
+        let old = provide(
+            comparison.candidate(Side::Old),
+            comparison.etcd(Side::Old),
+            provider,
+        )
+        .await?;
 
         if (&new.kubernetes, &new.etcd, &new.own_id) == (&old.kubernetes, &old.etcd, &old.own_id) {
-            bail!(UsageError(format!("{} and {} have the same contents; name another image or version", new.name, old.name)));
+            bail!(UsageError(format!(
+                "{} and {} have the same contents; name another image or version",
+                new.name, old.name
+            )));
         }
         Ok(Self { new, old })
     }
@@ -35,12 +51,21 @@ impl ImagePair {
     }
 }
 
-async fn provide(candidate: &Candidate, recorded_etcd: Option<&str>, provider: &ImageProvider<'_>) -> anyhow::Result<UsedImage> {
-    let Candidate { version, image: name } = candidate;
+async fn provide(
+    candidate: &Candidate,
+    recorded_etcd: Option<&str>,
+    provider: &ImageProvider<'_>,
+) -> anyhow::Result<UsedImage> {
+    let Candidate {
+        version,
+        image: name,
+    } = candidate;
     let image = match (name, recorded_etcd) {
         (Some(name), _) => provider.named(name).await?,
         (None, Some(etcd)) => {
-            diag::say(&format!("{version} continues with etcd {etcd}, as in the ledger"));
+            diag::say(&format!(
+                "{version} continues with etcd {etcd}, as in the ledger"
+            ));
             provider.node_image(Some(version), Some(etcd)).await?
         }
         (None, None) => provider.release_image(version).await?,
@@ -50,11 +75,17 @@ async fn provide(candidate: &Candidate, recorded_etcd: Option<&str>, provider: &
     let used_name = name.as_deref().unwrap_or_else(|| reference(&image));
     let used = describe_node_image(&image, used_name, provider).await?;
     if used.kubernetes != *version {
-        bail!(UsageError(format!("{} has Kubernetes {}; write that in place of {version}", used.name, used.kubernetes)));
+        bail!(UsageError(format!(
+            "{} has Kubernetes {}; write that in place of {version}",
+            used.name, used.kubernetes
+        )));
     }
     if name.is_none() && used.own_id.is_some() {
         let hint = "name it with --image or --against-image, or remove it from the engine";
-        bail!(UsageError(format!("the engine's image of {version}, {}, is not that of the release; {hint}", used.name)));
+        bail!(UsageError(format!(
+            "the engine's image of {version}, {}, is not that of the release; {hint}",
+            used.name
+        )));
     }
     Ok(used)
 }

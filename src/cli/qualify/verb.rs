@@ -80,8 +80,16 @@ fn version(text: &str) -> Result<Version, &'static str> {
 
 impl QualifyArgs {
     fn folder(&self, new: &Version) -> Folder {
-        let suffix = if self.image.is_some() || self.against_image.is_some() { "-custom" } else { "" };
-        Folder(self.artifacts.clone().unwrap_or_else(|| Path::new("_artifacts").join(format!("qualify-v{new}{suffix}"))))
+        let suffix = if self.image.is_some() || self.against_image.is_some() {
+            "-custom"
+        } else {
+            ""
+        };
+        Folder(
+            self.artifacts
+                .clone()
+                .unwrap_or_else(|| Path::new("_artifacts").join(format!("qualify-v{new}{suffix}"))),
+        )
     }
 }
 
@@ -92,13 +100,28 @@ pub(in crate::cli) async fn qualify(args: QualifyArgs) -> Ended {
         tests = partition.of_all(tests);
     }
     let Some((new_version, old_version)) = versions.filter(|_| !args.list) else {
-        return catalog::list(&tests, OutputArgs { output: args.output }.format(false));
+        return catalog::list(
+            &tests,
+            OutputArgs {
+                output: args.output,
+            }
+            .format(false),
+        );
     };
 
-    let new = Candidate { version: format!("v{new_version}"), image: args.image.clone() };
-    let old = Candidate { version: format!("v{old_version}"), image: args.against_image.clone() };
+    let new = Candidate {
+        version: format!("v{new_version}"),
+        image: args.image.clone(),
+    };
+    let old = Candidate {
+        version: format!("v{old_version}"),
+        image: args.against_image.clone(),
+    };
     if new == old {
-        let why = anyhow!("both versions are {}; name an older one with --against, or your own build with --image", new.label());
+        let why = anyhow!(
+            "both versions are {}; name an older one with --against, or your own build with --image",
+            new.label()
+        );
         return Err(Exit::BadCommandLine.because(why));
     }
     let mut comparison = Comparison::new(new, old, tests);
@@ -122,7 +145,8 @@ pub(in crate::cli) async fn qualify(args: QualifyArgs) -> Ended {
 async fn compare(args: &QualifyArgs, mut comparison: Comparison, folder: &Folder) -> Ended {
     let signals = Signals::listen();
     // a named image may have been built again
-    let has_work = comparison.next(&[]).is_some() || args.image.is_some() || args.against_image.is_some();
+    let has_work =
+        comparison.next(&[]).is_some() || args.image.is_some() || args.against_image.is_some();
 
     let mut images = None;
     if has_work {
@@ -142,7 +166,13 @@ async fn compare(args: &QualifyArgs, mut comparison: Comparison, folder: &Folder
     let _lock = signals.end(folder.lock(&signals.stop).await)?;
     warn(&folder.read_rounds(&mut comparison)?);
     if let Some(images) = &images {
-        RoundRunner { images, folder, stop: &signals.stop }.run(&mut comparison, args.budget.0).await?;
+        RoundRunner {
+            images,
+            folder,
+            stop: &signals.stop,
+        }
+        .run(&mut comparison, args.budget.0)
+        .await?;
     }
 
     let finding = folder.write_page(&comparison)?;
@@ -164,26 +194,46 @@ fn describe(comparison: &Comparison, folder: &Folder, budget: Span) -> String {
         let Candidate { version, image } = comparison.candidate(side);
         let _ = match (image, comparison.etcd(side)) {
             (Some(image), _) => writeln!(text, "{role} {version} in the image {image}"),
-            (None, Some(etcd)) => writeln!(text, "{role} {version} with etcd {etcd}, as in the ledger"),
-            (None, None) => writeln!(text, "{role} {version} with the etcd that its kubeadm installs"),
+            (None, Some(etcd)) => {
+                writeln!(text, "{role} {version} with etcd {etcd}, as in the ledger")
+            }
+            (None, None) => writeln!(
+                text,
+                "{role} {version} with the etcd that its kubeadm installs"
+            ),
         };
     }
     let _ = writeln!(text, "folder: {}\nbudget: {budget}", folder.0.display());
 
     let _ = match comparison.next(&[]) {
-        Some((index, side)) => writeln!(text, "next:   {} with {}\n", comparison.test(index).name(), comparison.candidate(side).label()),
+        Some((index, side)) => writeln!(
+            text,
+            "next:   {} with {}\n",
+            comparison.test(index).name(),
+            comparison.candidate(side).label()
+        ),
         None => writeln!(text, "next:   nothing is left to run\n"),
     };
 
-    let rows = comparison.tests().iter().map(|test| [test.name(), comparison.result(test, Side::New), comparison.result(test, Side::Old)]);
+    let rows = comparison.tests().iter().map(|test| {
+        [
+            test.name(),
+            comparison.result(test, Side::New),
+            comparison.result(test, Side::Old),
+        ]
+    });
     text + &show::table(["TEST", "NEW", "OLD"], rows.collect())
 }
 
 /// `if_incomplete` is the default for a comparison in which some tests have no result.
 fn exit(finding: Finding, inconclusive: Option<CountAs>, if_incomplete: Exit) -> Exit {
     match (finding, inconclusive) {
-        (Finding::Worse, _) | (Finding::Incomplete | Finding::Unknown, Some(CountAs::Fail)) => Exit::Failed,
-        (Finding::Nothing, _) | (Finding::Incomplete | Finding::Unknown, Some(CountAs::Pass)) => Exit::Passed,
+        (Finding::Worse, _) | (Finding::Incomplete | Finding::Unknown, Some(CountAs::Fail)) => {
+            Exit::Failed
+        }
+        (Finding::Nothing, _) | (Finding::Incomplete | Finding::Unknown, Some(CountAs::Pass)) => {
+            Exit::Passed
+        }
         (Finding::Incomplete, None) => if_incomplete,
         (Finding::Unknown, None) => Exit::Inconclusive,
     }

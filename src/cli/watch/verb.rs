@@ -94,7 +94,9 @@ impl Watching<'_> {
         self.observer.add(&node);
         if self.kubernetes.is_empty() && node.role == Role::ControlPlane {
             let version = node.read(path::VERSION).await.unwrap_or_default();
-            String::from_utf8_lossy(&version).trim().clone_into(&mut self.kubernetes);
+            String::from_utf8_lossy(&version)
+                .trim()
+                .clone_into(&mut self.kubernetes);
         }
     }
 
@@ -102,8 +104,14 @@ impl Watching<'_> {
     async fn look(&mut self) -> bool {
         match cluster::find(self.runtime.as_ref(), &self.args.cluster.name).await {
             Ok(found) => {
-                let Self { following, observer, .. } = self;
-                let gone = following.look(&found, |node| observer.look(|record| record.lost(node).is_some()));
+                let Self {
+                    following,
+                    observer,
+                    ..
+                } = self;
+                let gone = following.look(&found, |node| {
+                    observer.look(|record| record.lost(node).is_some())
+                });
                 for node in &gone {
                     observer.forget(node);
                 }
@@ -124,12 +132,27 @@ impl Watching<'_> {
 
     /// Shows the state once all nodes have answered or had time to. Was it shown?
     fn show(&mut self, screen: &mut Screen) -> io::Result<bool> {
-        let Self { following, observer, .. } = self;
-        if !self.shown && self.began.elapsed() < FIRST && !observer.look(|record| answered(following, record)) {
+        let Self {
+            following,
+            observer,
+            ..
+        } = self;
+        if !self.shown
+            && self.began.elapsed() < FIRST
+            && !observer.look(|record| answered(following, record))
+        {
             return Ok(false);
         }
         self.shown = true;
-        let board = observer.look(|record| board(&self.args.cluster.name, &self.kubernetes, following.nodes(), record, Stamp::now()));
+        let board = observer.look(|record| {
+            board(
+                &self.args.cluster.name,
+                &self.kubernetes,
+                following.nodes(),
+                record,
+                Stamp::now(),
+            )
+        });
         screen.show(&board)?;
         Ok(true)
     }
@@ -137,9 +160,16 @@ impl Watching<'_> {
 
 /// Do all running nodes have a sample, and two measurements of their resource use?
 fn answered(following: &Following, record: &ClusterState) -> bool {
-    let seen = following.nodes().iter().filter(|(_, followed)| followed.node.is_some()).all(|(name, followed)| {
-        let used = record.measures.latest(name).any(|(_, latest)| latest.cores.is_some());
-        used && (followed.role == Role::Worker || record.last(name).is_some())
-    });
+    let seen = following
+        .nodes()
+        .iter()
+        .filter(|(_, followed)| followed.node.is_some())
+        .all(|(name, followed)| {
+            let used = record
+                .measures
+                .latest(name)
+                .any(|(_, latest)| latest.cores.is_some());
+            used && (followed.role == Role::Worker || record.last(name).is_some())
+        });
     following.tried() && seen
 }

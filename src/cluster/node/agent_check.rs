@@ -27,7 +27,10 @@ pub async fn check_agent_starts(
     labels: Labels,
     stop: &CancellationToken,
 ) -> Result<()> {
-    let suffix = random::word(8).map_err(|source| NodeError::Here { file: "/dev/urandom".into(), source })?;
+    let suffix = random::word(8).map_err(|source| NodeError::Here {
+        file: "/dev/urandom".into(),
+        source,
+    })?;
     let spec = ContainerSpec {
         name: format!("joinder-linking-{suffix}"),
         image: image.to_owned(),
@@ -43,12 +46,24 @@ pub async fn check_agent_starts(
     result
 }
 
-async fn run_agent(runtime: &dyn Runtime, spec: &ContainerSpec, overrides: &Overrides, stop: &CancellationToken) -> Result<()> {
-    let archive = archive_with_agent(overrides, &[]).map_err(|source| NodeError::Files { node: spec.name.clone(), source })?;
+async fn run_agent(
+    runtime: &dyn Runtime,
+    spec: &ContainerSpec,
+    overrides: &Overrides,
+    stop: &CancellationToken,
+) -> Result<()> {
+    let archive = archive_with_agent(overrides, &[]).map_err(|source| NodeError::Files {
+        node: spec.name.clone(),
+        source,
+    })?;
     runtime.put(&spec.name, archive).await?;
     runtime.start(&spec.name).await?;
 
-    let patience = Patience { limit: EXIT_TIMEOUT, every: POLL_INTERVAL, stop: stop.clone() };
+    let patience = Patience {
+        limit: EXIT_TIMEOUT,
+        every: POLL_INTERVAL,
+        stop: stop.clone(),
+    };
     let exit = wait(format!("the end of {}", spec.name), &patience, || async {
         match runtime.container(&spec.name).await {
             Ok(container) if container.state == "exited" => Attempt::Done(container.exit_code),

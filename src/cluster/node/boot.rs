@@ -145,14 +145,23 @@ impl Node {
             Role::ControlPlane | Role::Worker => {
                 flags::unprivileged(&mut spec, &runtime.engine().await?.host);
                 spec.entrypoint = vec!["/bin/bash".into(), path::START.into()];
-                files::archive(plan.index, plan.gateway, &plan.pods, &plan.overrides, &plan.files)
+                files::archive(
+                    plan.index,
+                    plan.gateway,
+                    &plan.pods,
+                    &plan.overrides,
+                    &plan.files,
+                )
             }
             Role::Etcd => {
                 flags::etcd_alone(&mut spec);
                 files::archive_of_etcd(&plan.overrides, &plan.files)
             }
         };
-        let tar = packed.map_err(|source| NodeError::Files { node: plan.name.clone(), source })?;
+        let tar = packed.map_err(|source| NodeError::Files {
+            node: plan.name.clone(),
+            source,
+        })?;
         runtime.create(&spec).await?;
         runtime.put(&plan.name, tar).await?;
         runtime.start(&plan.name).await?;
@@ -163,16 +172,35 @@ impl Node {
     ///
     /// # Errors
     /// [`NodeError::Boot`] with the container's last lines, if it exits or is not ready in time.
-    pub async fn boot(plan: &NodePlan, runtime: &Arc<dyn Runtime>, stop: &CancellationToken) -> Result<Self> {
-        let stopped = || WaitError::Stopped { what: format!("boot of {}", plan.name) };
+    pub async fn boot(
+        plan: &NodePlan,
+        runtime: &Arc<dyn Runtime>,
+        stop: &CancellationToken,
+    ) -> Result<Self> {
+        let stopped = || WaitError::Stopped {
+            what: format!("boot of {}", plan.name),
+        };
         tokio::select! {
             () = stop.cancelled() => Err(NodeError::Boot { wait: stopped(), log: String::new() }),
             node = Self::come_up(plan, runtime, stop) => node,
         }
     }
 
-    async fn come_up(plan: &NodePlan, runtime: &Arc<dyn Runtime>, stop: &CancellationToken) -> Result<Self> {
-        let node = match Self::attach(plan.name.clone(), plan.role, plan.index, plan.address, runtime, BOOT).await {
+    async fn come_up(
+        plan: &NodePlan,
+        runtime: &Arc<dyn Runtime>,
+        stop: &CancellationToken,
+    ) -> Result<Self> {
+        let node = match Self::attach(
+            plan.name.clone(),
+            plan.role,
+            plan.index,
+            plan.address,
+            runtime,
+            BOOT,
+        )
+        .await
+        {
             Ok(node) => node,
             Err(e) => return Err(explain(e, &plan.name, runtime).await),
         };
@@ -197,7 +225,14 @@ impl Node {
         limit: Duration,
     ) -> Result<Self> {
         let agent = connect(&name, runtime, limit).await?;
-        Ok(Self { name, role, index, address, runtime: runtime.clone(), agent: watch::Sender::new(Arc::new(agent)) })
+        Ok(Self {
+            name,
+            role,
+            index,
+            address,
+            runtime: runtime.clone(),
+            agent: watch::Sender::new(Arc::new(agent)),
+        })
     }
 
     /// Waits for containerd's CRI.
@@ -205,19 +240,31 @@ impl Node {
     /// # Errors
     /// [`NodeError::Boot`] with the container's last lines.
     pub(super) async fn until_containerd(&self, stop: &CancellationToken) -> Result<()> {
-        let patience = Patience { limit: BOOT, every: Duration::from_millis(50), stop: stop.clone() };
-        let up = wait(format!("containerd's CRI in {}", self.name), &patience, || async {
-            match self.containerd(BOOT).await {
-                Ok(()) => Attempt::Done(()),
-                Err(e @ AgentError::Lost { .. }) => Attempt::Never(e.to_string()),
-                // containerd registers all services before it listens
-                Err(e @ AgentError::Refused { .. }) if e.to_string().contains(NO_CRI) => match self.script(WHY_NO_CRI, &[], BOOT).await {
-                    Ok(why) if !why.trim().is_empty() => Attempt::Never(why.trim().to_owned()),
-                    _ => Attempt::Never(e.to_string()),
-                },
-                Err(e) => Attempt::NotYet(e.to_string()),
-            }
-        });
+        let patience = Patience {
+            limit: BOOT,
+            every: Duration::from_millis(50),
+            stop: stop.clone(),
+        };
+        let up = wait(
+            format!("containerd's CRI in {}", self.name),
+            &patience,
+            || async {
+                match self.containerd(BOOT).await {
+                    Ok(()) => Attempt::Done(()),
+                    Err(e @ AgentError::Lost { .. }) => Attempt::Never(e.to_string()),
+                    // containerd registers all services before it listens
+                    Err(e @ AgentError::Refused { .. }) if e.to_string().contains(NO_CRI) => {
+                        match self.script(WHY_NO_CRI, &[], BOOT).await {
+                            Ok(why) if !why.trim().is_empty() => {
+                                Attempt::Never(why.trim().to_owned())
+                            }
+                            _ => Attempt::Never(e.to_string()),
+                        }
+                    }
+                    Err(e) => Attempt::NotYet(e.to_string()),
+                }
+            },
+        );
         let Err(wait) = up.await else { return Ok(()) };
         let log = self.runtime.logs(&self.name, 15).await.unwrap_or_default();
         Err(NodeError::Boot { wait, log })
@@ -240,7 +287,12 @@ impl Node {
             Role::Etcd => {
                 let [ca, cert, key] = path::ETCD_CLIENT;
                 let endpoint = format!("https://{}", path::ETCD);
-                for (name, value) in [("ENDPOINTS", &*endpoint), ("CACERT", ca), ("CERT", cert), ("KEY", key)] {
+                for (name, value) in [
+                    ("ENDPOINTS", &*endpoint),
+                    ("CACERT", ca),
+                    ("CERT", cert),
+                    ("KEY", key),
+                ] {
                     add(&format!("ETCDCTL_{name}"), value);
                 }
             }
@@ -255,7 +307,12 @@ impl Node {
             Role::ControlPlane | Role::Worker => path::KUBEADM_ETCD,
             Role::Etcd => path::ETCD_CLIENT,
         };
-        EtcdAccess { address: path::ETCD.into(), ca: ca.into(), cert: Some(cert.into()), key: key.into() }
+        EtcdAccess {
+            address: path::ETCD.into(),
+            ca: ca.into(),
+            cert: Some(cert.into()),
+            key: key.into(),
+        }
     }
 
     /// The file that its etcd logs to, if etcd is not a pod.
@@ -268,7 +325,15 @@ impl Node {
     /// # Errors
     /// Why not.
     pub async fn containerd(&self, limit: Duration) -> Result<(), AgentError> {
-        self.agent().ask(Call::Cri { socket: path::CONTAINERD.into() }, limit).await.map(drop)
+        self.agent()
+            .ask(
+                Call::Cri {
+                    socket: path::CONTAINERD.into(),
+                },
+                limit,
+            )
+            .await
+            .map(drop)
     }
 
     /// Connects to the agent again, after the old connection ended with its container.
@@ -309,16 +374,24 @@ impl Node {
     /// # Errors
     /// [`AgentError::Refused`] with its output, if the exit code is not 0.
     pub async fn run_quietly(&self, argv: &[&str], limit: Duration) -> Result<String, AgentError> {
-        self.said(argv, &format!("{}: ", argv.join(" ")), limit).await
+        self.said(argv, &format!("{}: ", argv.join(" ")), limit)
+            .await
     }
 
     /// Runs a command; returns its output.
     ///
     /// # Errors
     /// [`AgentError::Refused`] with its output after `prefix`, if the exit code is not 0.
-    pub async fn said(&self, argv: &[&str], prefix: &str, limit: Duration) -> Result<String, AgentError> {
+    pub async fn said(
+        &self,
+        argv: &[&str],
+        prefix: &str,
+        limit: Duration,
+    ) -> Result<String, AgentError> {
         let node = || self.name.clone();
-        let mut process = self.agent().run(argv.iter().map(|a| (*a).to_owned()).collect());
+        let mut process = self
+            .agent()
+            .run(argv.iter().map(|a| (*a).to_owned()).collect());
         let follow = async {
             let mut said = String::new();
             loop {
@@ -330,19 +403,37 @@ impl Node {
                         }
                     }
                     Output::Exited { code: Some(0), .. } => return Ok(said),
-                    Output::Exited { .. } => return Err(AgentError::Refused { node: node(), why: format!("{prefix}{}", said.trim()) }),
+                    Output::Exited { .. } => {
+                        return Err(AgentError::Refused {
+                            node: node(),
+                            why: format!("{prefix}{}", said.trim()),
+                        });
+                    }
                 }
             }
         };
-        timeout(limit, follow).await.unwrap_or_else(|_| Err(AgentError::Late { node: node(), limit }))
+        timeout(limit, follow).await.unwrap_or_else(|_| {
+            Err(AgentError::Late {
+                node: node(),
+                limit,
+            })
+        })
     }
 
     /// Runs a shell script with these arguments, from `$1` on; returns its output.
     ///
     /// # Errors
     /// [`AgentError::Refused`] with its output, if the exit code is not 0.
-    pub async fn script(&self, script: &str, args: &[&str], limit: Duration) -> Result<String, AgentError> {
-        let argv: Vec<&str> = ["sh", "-c", script, "joinder"].into_iter().chain(args.iter().copied()).collect();
+    pub async fn script(
+        &self,
+        script: &str,
+        args: &[&str],
+        limit: Duration,
+    ) -> Result<String, AgentError> {
+        let argv: Vec<&str> = ["sh", "-c", script, "joinder"]
+            .into_iter()
+            .chain(args.iter().copied())
+            .collect();
         self.said(&argv, "", limit).await
     }
 
@@ -351,7 +442,10 @@ impl Node {
     /// # Errors
     /// The engine's. Paths on tmpfs (`/tmp`, `/run`) cannot be written.
     pub async fn write(&self, path: &str, mode: u32, bytes: &[u8]) -> Result<()> {
-        let tar = Tar::of_file(path, mode, bytes).map_err(|source| NodeError::Files { node: self.name.clone(), source })?;
+        let tar = Tar::of_file(path, mode, bytes).map_err(|source| NodeError::Files {
+            node: self.name.clone(),
+            source,
+        })?;
         self.runtime.put(&self.name, tar).await?;
         Ok(())
     }
@@ -372,7 +466,10 @@ impl Node {
     /// The engine's; `NotFound` if it does not exist.
     pub async fn read(&self, path: &str) -> Result<Bytes> {
         let tar = self.read_tar(path).await?;
-        let bytes = api::only_file(&tar).map_err(|source| NodeError::Files { node: self.name.clone(), source })?;
+        let bytes = api::only_file(&tar).map_err(|source| NodeError::Files {
+            node: self.name.clone(),
+            source,
+        })?;
         Ok(bytes.into())
     }
 
@@ -391,17 +488,30 @@ impl Node {
 
 /// Starts an agent in a running container and checks its version and its clock.
 async fn connect(name: &str, runtime: &Arc<dyn Runtime>, limit: Duration) -> Result<Agent> {
-    let argv = [agent::PATH, agent::COMMAND, "--patience", &patience().to_string()].map(str::to_owned);
+    let argv = [
+        agent::PATH,
+        agent::COMMAND,
+        "--patience",
+        &patience().to_string(),
+    ]
+    .map(str::to_owned);
     let exec = runtime.exec(name, &argv).await?;
     let output = exec.output.map(|piece| piece.map_err(|e| e.to_string()));
     let agent = Agent::over(name, exec.input, output.boxed());
 
     let sent = Stamp::now();
     let CallResult::Hello { version, now } = agent.ask(Call::Hello, limit).await? else {
-        return Err(AgentError::Refused { node: name.to_owned(), why: "no greeting".into() }.into());
+        return Err(AgentError::Refused {
+            node: name.to_owned(),
+            why: "no greeting".into(),
+        }
+        .into());
     };
     if version != env!("CARGO_PKG_VERSION") {
-        return Err(NodeError::OtherVersion { node: name.to_owned(), theirs: version });
+        return Err(NodeError::OtherVersion {
+            node: name.to_owned(),
+            theirs: version,
+        });
     }
     check_clock(name, sent, now, Stamp::now())?;
 
@@ -410,12 +520,19 @@ async fn connect(name: &str, runtime: &Arc<dyn Runtime>, limit: Duration) -> Res
 
 /// If the agent cannot be reached, the node has often exited: its last lines explain more than the failed exec.
 async fn explain(error: NodeError, name: &str, runtime: &Arc<dyn Runtime>) -> NodeError {
-    let Ok(container) = runtime.container(name).await else { return error };
+    let Ok(container) = runtime.container(name).await else {
+        return error;
+    };
     if container.state == "running" {
         return error;
     }
     let log = runtime.logs(name, 15).await.unwrap_or_default();
-    let code = container.exit_code.map_or_else(String::new, |c| format!(" with code {c}"));
-    let wait = WaitError::Never { what: format!("boot of {name}"), why: format!("the container {}{code}", container.state) };
+    let code = container
+        .exit_code
+        .map_or_else(String::new, |c| format!(" with code {c}"));
+    let wait = WaitError::Never {
+        what: format!("boot of {name}"),
+        why: format!("the container {}{code}", container.state),
+    };
     NodeError::Boot { wait, log }
 }

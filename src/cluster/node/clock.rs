@@ -26,9 +26,21 @@ pub struct ClockMismatch {
 
 /// Checks a time that a node has read between two times of the host. A busy machine only moves these two apart, so it never causes a
 /// mismatch. Wall clocks are not compared: they can be set at any moment.
-pub(super) fn check_clock(node: &str, sent: Stamp, node_time: Stamp, received: Stamp) -> Result<(), ClockMismatch> {
+pub(super) fn check_clock(
+    node: &str,
+    sent: Stamp,
+    node_time: Stamp,
+    received: Stamp,
+) -> Result<(), ClockMismatch> {
     let offset = sent.since(node_time).max(node_time.since(received));
-    if offset > TOLERANCE { Err(ClockMismatch { node: node.to_owned(), offset }) } else { Ok(()) }
+    if offset > TOLERANCE {
+        Err(ClockMismatch {
+            node: node.to_owned(),
+            offset,
+        })
+    } else {
+        Ok(())
+    }
 }
 
 #[cfg(test)]
@@ -40,9 +52,19 @@ mod tests {
         let at = |millis| Stamp::default().after(Duration::from_millis(millis));
         let (sent, received) = (at(1_000), at(91_000));
 
-        for (node_time, offset) in [(1_000, None), (45_000, None), (91_005, None), (900, Some(100)), (91_100, Some(100))] {
+        for (node_time, offset) in [
+            (1_000, None),
+            (45_000, None),
+            (91_005, None),
+            (900, Some(100)),
+            (91_100, Some(100)),
+        ] {
             let mismatch = check_clock("a", sent, at(node_time), received).err();
-            assert_eq!(mismatch.map(|mismatch| mismatch.offset.as_millis()), offset, "{node_time}");
+            assert_eq!(
+                mismatch.map(|mismatch| mismatch.offset.as_millis()),
+                offset,
+                "{node_time}"
+            );
         }
     }
 }

@@ -49,13 +49,20 @@ impl Node {
     /// # Errors
     /// [`NodeError::Here`] if it cannot be read or is neither a file nor a folder, [`NodeError::Agent`] with the problem in the node.
     pub async fn copy_in(&self, from: &Path, to: &str) -> Result<Vec<String>> {
-        let told = |source| NodeError::Here { file: from.display().to_string(), source };
+        let told = |source| NodeError::Here {
+            file: from.display().to_string(),
+            source,
+        };
         let whole = from.canonicalize().map_err(told)?;
-        let name = file_name(from).or_else(|| file_name(&whole)).unwrap_or_else(|| "files".into());
+        let name = file_name(from)
+            .or_else(|| file_name(&whole))
+            .unwrap_or_else(|| "files".into());
         let stage = self.stage()?;
         let (tar, left_out) = {
             let (stage, name) = (stage.clone(), name.clone());
-            aside(move || pack(&whole, &stage, &name)).await.map_err(told)?
+            aside(move || pack(&whole, &stage, &name))
+                .await
+                .map_err(told)?
         };
         self.runtime.put(&self.name, tar.into()).await?;
         self.script(PLACE, &[&stage, &name, to], LIMIT).await?;
@@ -84,23 +91,36 @@ impl Node {
 
     /// A new folder for staging.
     fn stage(&self) -> Result<String> {
-        let word = random::word(8).map_err(|source| NodeError::Files { node: self.name.clone(), source })?;
+        let word = random::word(8).map_err(|source| NodeError::Files {
+            node: self.name.clone(),
+            source,
+        })?;
         Ok(format!("{}/{word}", path::COPY))
     }
 }
 
 /// Runs file operations on another thread, so that timeouts and signals keep working.
-async fn aside<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
+async fn aside<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(io::Error::other)?
 }
 
 fn file_name(path: &Path) -> Option<String> {
-    path.file_name().map(|name| name.to_string_lossy().into_owned())
+    path.file_name()
+        .map(|name| name.to_string_lossy().into_owned())
 }
 
 /// The target path for a copy of `from`.
 fn target(from: &str, to: &Path) -> std::io::Result<PathBuf> {
-    let missing = |what: &Path| std::io::Error::new(std::io::ErrorKind::NotFound, format!("there is no folder {} here", what.display()));
+    let missing = |what: &Path| {
+        std::io::Error::new(
+            std::io::ErrorKind::NotFound,
+            format!("there is no folder {} here", what.display()),
+        )
+    };
     let name = file_name(Path::new(from)).unwrap_or_else(|| "root".into());
     if to.is_dir() {
         return Ok(to.join(name));
@@ -121,23 +141,48 @@ fn target(from: &str, to: &Path) -> std::io::Result<PathBuf> {
 ///
 /// # Errors
 /// [`NodeError::Here`] if it cannot be read, or if the target folder does not exist.
-pub async fn copy_into_container(runtime: &dyn Runtime, container: &str, from: &Path, to: &str) -> Result<Vec<String>> {
-    let told = |source| NodeError::Here { file: from.display().to_string(), source };
+pub async fn copy_into_container(
+    runtime: &dyn Runtime,
+    container: &str,
+    from: &Path,
+    to: &str,
+) -> Result<Vec<String>> {
+    let told = |source| NodeError::Here {
+        file: from.display().to_string(),
+        source,
+    };
     let whole = from.canonicalize().map_err(told)?;
     let path = format!("/{}", to.trim_matches('/'));
     let path = path.trim_end_matches('/');
     let (dir, name) = if is_folder(runtime, container, path).await? {
-        (path.to_owned(), file_name(from).or_else(|| file_name(&whole)).unwrap_or_else(|| "files".into()))
+        (
+            path.to_owned(),
+            file_name(from)
+                .or_else(|| file_name(&whole))
+                .unwrap_or_else(|| "files".into()),
+        )
     } else {
         let (dir, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let missing = if to.ends_with('/') && !whole.is_dir() { path } else { dir };
+        let missing = if to.ends_with('/') && !whole.is_dir() {
+            path
+        } else {
+            dir
+        };
         if missing == path || !is_folder(runtime, container, dir).await? {
-            let source = io::Error::new(io::ErrorKind::NotFound, format!("there is no folder {missing}"));
-            return Err(NodeError::Here { file: container.to_owned(), source });
+            let source = io::Error::new(
+                io::ErrorKind::NotFound,
+                format!("there is no folder {missing}"),
+            );
+            return Err(NodeError::Here {
+                file: container.to_owned(),
+                source,
+            });
         }
         (dir.to_owned(), name.to_owned())
     };
-    let (tar, left_out) = aside(move || pack_below(&whole, &dir, &name)).await.map_err(told)?;
+    let (tar, left_out) = aside(move || pack_below(&whole, &dir, &name))
+        .await
+        .map_err(told)?;
     runtime.put(container, tar.into()).await?;
     Ok(left_out)
 }
@@ -146,13 +191,27 @@ pub async fn copy_into_container(runtime: &dyn Runtime, container: &str, from: &
 ///
 /// # Errors
 /// [`NodeError::Engine`] if it does not exist, [`NodeError::Here`] if it cannot be written.
-pub async fn copy_from_container(runtime: &dyn Runtime, container: &str, from: &str, to: &Path) -> Result<Vec<String>> {
+pub async fn copy_from_container(
+    runtime: &dyn Runtime,
+    container: &str,
+    from: &str,
+    to: &Path,
+) -> Result<Vec<String>> {
     copy_staged(runtime, container, from, from, to).await
 }
 
 /// The same for a copy of `from` that is at `stage`.
-async fn copy_staged(runtime: &dyn Runtime, container: &str, stage: &str, from: &str, to: &Path) -> Result<Vec<String>> {
-    let told = |source| NodeError::Here { file: to.display().to_string(), source };
+async fn copy_staged(
+    runtime: &dyn Runtime,
+    container: &str,
+    stage: &str,
+    from: &str,
+    to: &Path,
+) -> Result<Vec<String>> {
+    let told = |source| NodeError::Here {
+        file: to.display().to_string(),
+        source,
+    };
     let target = target(from, to).map_err(told)?;
     let mut tar = tempfile::tempfile().map_err(told)?;
     runtime.get(container, stage, &mut tar).await?;
@@ -163,7 +222,10 @@ async fn copy_staged(runtime: &dyn Runtime, container: &str, stage: &str, from: 
 /// Is the path a folder, or a link to one? The engine returns `PATH/.` only for folders.
 async fn is_folder(runtime: &dyn Runtime, container: &str, path: &str) -> Result<bool> {
     let mut first = First(false);
-    match runtime.get(container, &format!("{path}/."), &mut first).await {
+    match runtime
+        .get(container, &format!("{path}/."), &mut first)
+        .await
+    {
         Ok(()) => Ok(true),
         Err(_) if first.0 => Ok(true),
         // the engine's "not a directory" has no `Fault` of its own
@@ -197,17 +259,36 @@ mod tests {
     use crate::engine::label::Labels;
 
     fn sh(script: &str, args: &[&Path]) -> Output {
-        Command::new("sh").args(["-c", script, "joinder"]).args(args).output().expect("sh")
+        Command::new("sh")
+            .args(["-c", script, "joinder"])
+            .args(args)
+            .output()
+            .expect("sh")
     }
 
     /// Stages a file or folder of this name and copies it to `to`; returns the error message, if any.
     fn place(dir: &Path, name: &str, to: &str) -> Option<String> {
         let stage = dir.join("stage");
-        fs::create_dir_all(if name == "folder" { stage.join("folder/sub") } else { stage.clone() }).expect("made");
-        fs::write(if name == "folder" { stage.join("folder/sub/a") } else { stage.join(name) }, "new").expect("written");
+        fs::create_dir_all(if name == "folder" {
+            stage.join("folder/sub")
+        } else {
+            stage.clone()
+        })
+        .expect("made");
+        fs::write(
+            if name == "folder" {
+                stage.join("folder/sub/a")
+            } else {
+                stage.join(name)
+            },
+            "new",
+        )
+        .expect("written");
         let output = sh(PLACE, &[&stage, Path::new(name), &dir.join(to)]);
         assert!(!stage.exists(), "nothing stays staged");
-        (!output.status.success()).then(|| String::from_utf8_lossy(&output.stdout).replace(&dir.display().to_string(), ""))
+        (!output.status.success()).then(|| {
+            String::from_utf8_lossy(&output.stdout).replace(&dir.display().to_string(), "")
+        })
     }
 
     #[test]
@@ -227,8 +308,14 @@ mod tests {
             assert_eq!(place(dir, name, to), None, "{name} to {to}");
             assert_eq!(fs::read_to_string(dir.join(result)).expect(result), "new");
         }
-        assert_eq!(place(dir, "file", "no/such/file").as_deref(), Some("there is no folder /no/such\n"));
-        assert_eq!(place(dir, "file", "no/").as_deref(), Some("there is no folder /no/\n"));
+        assert_eq!(
+            place(dir, "file", "no/such/file").as_deref(),
+            Some("there is no folder /no/such\n")
+        );
+        assert_eq!(
+            place(dir, "file", "no/").as_deref(),
+            Some("there is no folder /no/\n")
+        );
         let refused = place(dir, "folder", "there/file").expect("a file is no folder");
         assert!(refused.contains("cannot overwrite"), "{refused}");
     }
@@ -238,19 +325,34 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let stage = dir.path().join("stage");
         let output = sh(FETCH, &[Path::new("/proc/version"), &stage]);
-        assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), stage.join("version").display().to_string());
+        assert_eq!(
+            String::from_utf8_lossy(&output.stdout).trim(),
+            stage.join("version").display().to_string()
+        );
         assert!(!fs::read(stage.join("version")).expect("staged").is_empty());
         let missing = sh(FETCH, &[Path::new("/no/such"), &stage]);
-        assert_eq!((missing.status.code(), String::from_utf8_lossy(&missing.stdout).trim()), (Some(1), "there is no /no/such"));
+        assert_eq!(
+            (
+                missing.status.code(),
+                String::from_utf8_lossy(&missing.stdout).trim()
+            ),
+            (Some(1), "there is no /no/such")
+        );
         let device = sh(FETCH, &[Path::new("/dev/null"), &stage]);
         let said = String::from_utf8_lossy(&device.stdout);
-        assert_eq!((device.status.code(), said.trim()), (Some(1), "/dev/null is neither a file nor a folder"));
+        assert_eq!(
+            (device.status.code(), said.trim()),
+            (Some(1), "/dev/null is neither a file nor a folder")
+        );
     }
 
     #[tokio::test]
     async fn work_on_files_holds_up_nobody() {
         let (tell, told) = std::sync::mpsc::channel();
-        let wait = aside(move || told.recv_timeout(Duration::from_secs(5)).map_err(io::Error::other));
+        let wait = aside(move || {
+            told.recv_timeout(Duration::from_secs(5))
+                .map_err(io::Error::other)
+        });
         let (waited, sent) = tokio::join!(wait, async { tell.send(()) });
         sent.expect("somebody waits");
         waited.expect("told while it waited");
@@ -261,16 +363,37 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let dir = dir.path();
         assert_eq!(target("/etc/hosts", dir).expect("fine"), dir.join("hosts"));
-        assert_eq!(target("/etc/hosts", &dir.join("h")).expect("fine"), dir.join("h"));
+        assert_eq!(
+            target("/etc/hosts", &dir.join("h")).expect("fine"),
+            dir.join("h")
+        );
         assert!(target("/etc/hosts", &dir.join("no/h")).is_err());
-        assert_eq!(target("/etc/hosts", Path::new(&format!("{}/new/deep/", dir.display()))).expect("made"), dir.join("new/deep/hosts"));
+        assert_eq!(
+            target(
+                "/etc/hosts",
+                Path::new(&format!("{}/new/deep/", dir.display()))
+            )
+            .expect("made"),
+            dir.join("new/deep/hosts")
+        );
         assert!(dir.join("new/deep").is_dir());
     }
 
     async fn engine() -> FakeEngine {
         let engine = FakeEngine::new(std::sync::Arc::new(()));
-        engine.add_image("lb", Labels::new(), [("/etc/app/app.cfg".to_owned(), b"old".to_vec())]);
-        engine.create(&ContainerSpec { name: "a-lb".into(), image: "lb".into(), ..ContainerSpec::default() }).await.expect("made");
+        engine.add_image(
+            "lb",
+            Labels::new(),
+            [("/etc/app/app.cfg".to_owned(), b"old".to_vec())],
+        );
+        engine
+            .create(&ContainerSpec {
+                name: "a-lb".into(),
+                image: "lb".into(),
+                ..ContainerSpec::default()
+            })
+            .await
+            .expect("made");
         engine
     }
 
@@ -291,12 +414,30 @@ mod tests {
             ("folder", "/etc/app", "/etc/app/folder/a"),
             ("folder", "/etc/made/", "/etc/made/a"),
         ] {
-            copy_into_container(&engine, "a-lb", &dir.path().join(from), to).await.unwrap_or_else(|e| panic!("{from} to {to}: {e}"));
-            let found = engine.file("a-lb", there).unwrap_or_else(|| panic!("{from} to {to}"));
-            assert_eq!(found, if from == "new" { b"new".to_vec() } else { b"a".to_vec() }, "{from} to {to}");
+            copy_into_container(&engine, "a-lb", &dir.path().join(from), to)
+                .await
+                .unwrap_or_else(|e| panic!("{from} to {to}: {e}"));
+            let found = engine
+                .file("a-lb", there)
+                .unwrap_or_else(|| panic!("{from} to {to}"));
+            assert_eq!(
+                found,
+                if from == "new" {
+                    b"new".to_vec()
+                } else {
+                    b"a".to_vec()
+                },
+                "{from} to {to}"
+            );
         }
-        for (to, says) in [("/no/such", "a-lb: there is no folder /no"), ("/etc/none/", "a-lb: there is no folder /etc/none")] {
-            let why = copy_into_container(&engine, "a-lb", &file, to).await.expect_err(to).to_string();
+        for (to, says) in [
+            ("/no/such", "a-lb: there is no folder /no"),
+            ("/etc/none/", "a-lb: there is no folder /etc/none"),
+        ] {
+            let why = copy_into_container(&engine, "a-lb", &file, to)
+                .await
+                .expect_err(to)
+                .to_string();
             assert_eq!(why, says);
         }
     }
@@ -306,8 +447,17 @@ mod tests {
         let engine = engine().await;
         let dir = tempfile::tempdir().expect("a folder");
         let got = dir.path().join("app.cfg");
-        assert_eq!(copy_from_container(&engine, "a-lb", "/etc/app/app.cfg", dir.path()).await.expect("there"), [""; 0]);
+        assert_eq!(
+            copy_from_container(&engine, "a-lb", "/etc/app/app.cfg", dir.path())
+                .await
+                .expect("there"),
+            [""; 0]
+        );
         assert_eq!(fs::read_to_string(got).expect("there"), "old");
-        assert!(copy_from_container(&engine, "a-lb", "/no/such", dir.path()).await.is_err());
+        assert!(
+            copy_from_container(&engine, "a-lb", "/no/such", dir.path())
+                .await
+                .is_err()
+        );
     }
 }

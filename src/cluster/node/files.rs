@@ -36,15 +36,37 @@ pub fn saved_file(dir: &Path, index: u8) -> PathBuf {
 pub type NodeFile = (String, u32, Vec<u8>);
 
 /// The archive for the node with this `index`.
-pub(super) fn archive(index: u8, gateway: Ipv4Addr, pods: &PodNetwork, overrides: &Overrides, files: &[NodeFile]) -> io::Result<Tar> {
+pub(super) fn archive(
+    index: u8,
+    gateway: Ipv4Addr,
+    pods: &PodNetwork,
+    overrides: &Overrides,
+    files: &[NodeFile],
+) -> io::Result<Tar> {
     let mut archive = begin(overrides, files)?;
     // Pods must not inherit the engine's 127.0.0.11: CoreDNS would forward to itself and stop with "Loop detected".
-    archive.file(path::RESOLV, 0o644, format!("nameserver {gateway}\n").as_bytes())?;
-    archive.file(path::START, 0o755, include_bytes!("../../../images/node/start"))?;
-    archive.file(path::PREPARE, 0o755, include_bytes!("../../../images/node/prepare"))?;
+    archive.file(
+        path::RESOLV,
+        0o644,
+        format!("nameserver {gateway}\n").as_bytes(),
+    )?;
+    archive.file(
+        path::START,
+        0o755,
+        include_bytes!("../../../images/node/start"),
+    )?;
+    archive.file(
+        path::PREPARE,
+        0o755,
+        include_bytes!("../../../images/node/prepare"),
+    )?;
     pods.add_files(&mut archive)?;
     pod_network::add_services(&mut archive)?;
-    for (from, to) in [(&overrides.kubeadm, path::KUBEADM), (&overrides.kubelet, path::KUBELET), (&overrides.etcd, path::ETCD_OVERRIDE)] {
+    for (from, to) in [
+        (&overrides.kubeadm, path::KUBEADM),
+        (&overrides.kubelet, path::KUBELET),
+        (&overrides.etcd, path::ETCD_OVERRIDE),
+    ] {
         replace(&mut archive, from.as_deref(), to)?;
     }
     if let Some(dir) = &overrides.saved {
@@ -63,9 +85,19 @@ pub fn patches() -> Vec<(String, Vec<u8>)> {
     }
     let patch = |name: &str| {
         let more = json!({"spec": {"containers": [{"name": name, "livenessProbe": {"failureThreshold": 8 * patience()}}]}});
-        (format!("{name}0+strategic.json"), more.to_string().into_bytes())
+        (
+            format!("{name}0+strategic.json"),
+            more.to_string().into_bytes(),
+        )
     };
-    ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"].map(patch).into()
+    [
+        "etcd",
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kube-scheduler",
+    ]
+    .map(patch)
+    .into()
 }
 
 /// The archive for a container that runs only joinder.
@@ -83,7 +115,10 @@ pub(super) fn archive_of_etcd(overrides: &Overrides, files: &[NodeFile]) -> io::
 fn begin(overrides: &Overrides, files: &[NodeFile]) -> io::Result<Archive> {
     let mut archive = Archive::default();
     // the running program, even if it was called by another name
-    let joinder = overrides.joinder.as_deref().unwrap_or(Path::new("/proc/self/exe"));
+    let joinder = overrides
+        .joinder
+        .as_deref()
+        .unwrap_or(Path::new("/proc/self/exe"));
     archive.copy(agent::PATH, 0o755, joinder)?;
     for (path, mode, bytes) in files {
         archive.file(path, *mode, bytes)?;

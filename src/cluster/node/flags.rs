@@ -53,7 +53,13 @@ mod tests {
     fn the_kubelet_finds_the_device_of_its_root() {
         let binds = |filesystem: &str| {
             let mut spec = ContainerSpec::default();
-            unprivileged(&mut spec, &Host { filesystem: filesystem.into(), ..Host::default() });
+            unprivileged(
+                &mut spec,
+                &Host {
+                    filesystem: filesystem.into(),
+                    ..Host::default()
+                },
+            );
             spec.binds
         };
         assert!(binds("extfs").is_empty());

@@ -27,10 +27,21 @@ pub struct LinkingError {
 
 impl LinkingError {
     pub(super) fn from_output(image: &str, output: &str) -> Self {
-        let first_line = output.lines().next().unwrap_or("it has failed without a message");
-        let is_loader_missing = first_line.to_lowercase().contains(NO_LOADER) && !first_line.contains("shared libraries");
-        let reason = if is_loader_missing { "the image has no glibc" } else { first_line };
+        let first_line = output
+            .lines()
+            .next()
+            .unwrap_or("it has failed without a message");
+        let is_loader_missing = first_line.to_lowercase().contains(NO_LOADER)
+            && !first_line.contains("shared libraries");
+        let reason = if is_loader_missing {
+            "the image has no glibc"
+        } else {
+            first_line
+        };
 
-        Self { image: image.to_owned(), reason: reason.to_owned() }
+        Self {
+            image: image.to_owned(),
+            reason: reason.to_owned(),
+        }
     }
 }

@@ -25,7 +25,12 @@ pub(super) fn pack(from: &Path, stage: &str, name: &str) -> io::Result<(Vec<u8>,
 
 /// The same, but into an existing folder, which is not changed itself.
 pub(super) fn pack_below(from: &Path, dir: &str, name: &str) -> io::Result<(Vec<u8>, Vec<String>)> {
-    add(Builder::new(Vec::new()), from, dir.trim_start_matches('/'), name)
+    add(
+        Builder::new(Vec::new()),
+        from,
+        dir.trim_start_matches('/'),
+        name,
+    )
 }
 
 /// Sets the owner to root.
@@ -38,7 +43,12 @@ fn header(found: &fs::Metadata, size: u64) -> Header {
     header
 }
 
-fn add(mut tar: Builder<Vec<u8>>, from: &Path, below: &str, name: &str) -> io::Result<(Vec<u8>, Vec<String>)> {
+fn add(
+    mut tar: Builder<Vec<u8>>,
+    from: &Path,
+    below: &str,
+    name: &str,
+) -> io::Result<(Vec<u8>, Vec<String>)> {
     // follows a link only if it was named by the user, not if it was found below
     let named = fs::metadata(from)?;
     if !named.is_dir() && !named.is_file() {
@@ -52,7 +62,11 @@ fn add(mut tar: Builder<Vec<u8>>, from: &Path, below: &str, name: &str) -> io::R
             tar.append_data(&mut header(&found, 0), to.join(""), io::empty())?;
             for entry in fs::read_dir(&path)? {
                 let entry = entry?;
-                open.push((entry.path(), shown.join(entry.file_name()), entry.metadata()?));
+                open.push((
+                    entry.path(),
+                    shown.join(entry.file_name()),
+                    entry.metadata()?,
+                ));
             }
         } else if found.is_file() {
             append_file(&mut tar, &to, &path)?;
@@ -86,7 +100,11 @@ pub(super) fn unpack(tar: impl Read, to: &Path) -> io::Result<Vec<String>> {
             left_out.push(format!("{shown}: its name leads out of the folder"));
             continue;
         };
-        let path = if inside.as_os_str().is_empty() { to.to_owned() } else { to.join(&inside) };
+        let path = if inside.as_os_str().is_empty() {
+            to.to_owned()
+        } else {
+            to.join(&inside)
+        };
         let mode = entry.header().mode()? & 0o777;
         match entry.header().entry_type() {
             EntryType::Directory => {
@@ -97,16 +115,25 @@ pub(super) fn unpack(tar: impl Read, to: &Path) -> io::Result<Vec<String>> {
                 io::copy(&mut entry, &mut fresh(&path)?)?;
                 fs::set_permissions(&path, Permissions::from_mode(mode))?;
             }
-            EntryType::Symlink => match entry.link_name()?.filter(|target| stays(&inside, target)) {
-                Some(target) => links.push((path, target.into_owned())),
-                None => left_out.push(format!("{shown}: a link that leads out of the folder")),
-            },
+            EntryType::Symlink => {
+                match entry.link_name()?.filter(|target| stays(&inside, target)) {
+                    Some(target) => links.push((path, target.into_owned())),
+                    None => left_out.push(format!("{shown}: a link that leads out of the folder")),
+                }
+            }
             EntryType::Link => match entry.link_name()?.and_then(|target| below_first(&target)) {
-                Some(first) if to.join(&first).symlink_metadata().is_ok_and(|m| m.is_file()) => {
+                Some(first)
+                    if to
+                        .join(&first)
+                        .symlink_metadata()
+                        .is_ok_and(|m| m.is_file()) =>
+                {
                     io::copy(&mut File::open(to.join(&first))?, &mut fresh(&path)?)?;
                     fs::set_permissions(&path, Permissions::from_mode(mode))?;
                 }
-                _ => left_out.push(format!("{shown}: a link to a file that is not in the folder")),
+                _ => left_out.push(format!(
+                    "{shown}: a link to a file that is not in the folder"
+                )),
             },
             _ => left_out.push(format!("{shown}: {NEITHER}")),
         }
@@ -124,7 +151,10 @@ pub(super) fn unpack(tar: impl Read, to: &Path) -> io::Result<Vec<String>> {
 
 /// Creates a file. An existing file or link is replaced, and the link is not followed.
 fn fresh(path: &Path) -> io::Result<File> {
-    if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
+    if let Some(parent) = path
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty())
+    {
         fs::create_dir_all(parent)?;
     }
     clear(path)?;
@@ -135,7 +165,10 @@ fn fresh(path: &Path) -> io::Result<File> {
 fn clear(path: &Path) -> io::Result<()> {
     match path.symlink_metadata() {
         Ok(found) if found.is_file() || found.is_symlink() => fs::remove_file(path),
-        Ok(found) if !found.is_dir() => Err(io::Error::new(io::ErrorKind::AlreadyExists, format!("{} is no regular file", path.display()))),
+        Ok(found) if !found.is_dir() => Err(io::Error::new(
+            io::ErrorKind::AlreadyExists,
+            format!("{} is no regular file", path.display()),
+        )),
         // if it cannot be inspected, writing will fail and say why
         _ => Ok(()),
     }
@@ -144,7 +177,9 @@ fn clear(path: &Path) -> io::Result<()> {
 /// A name without its first part; `None` if it would leave the folder.
 fn below_first(name: &Path) -> Option<PathBuf> {
     let mut parts = name.components().filter(|part| *part != Component::CurDir);
-    let all_plain = name.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
+    let all_plain = name
+        .components()
+        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
     parts.next();
     all_plain.then(|| parts.collect())
 }
@@ -177,7 +212,11 @@ mod tests {
     use super::*;
 
     fn mode(path: &Path) -> u32 {
-        fs::symlink_metadata(path).expect("there").permissions().mode() & 0o777
+        fs::symlink_metadata(path)
+            .expect("there")
+            .permissions()
+            .mode()
+            & 0o777
     }
 
     #[test]
@@ -196,16 +235,35 @@ mod tests {
             let mut entry = entry.expect("an entry");
             let path: PathBuf = entry.path().expect("a path").components().skip(3).collect();
             let mut header = entry.header().clone();
-            match (path.as_os_str().is_empty(), entry.link_name().expect("read").map(std::borrow::Cow::into_owned)) {
+            match (
+                path.as_os_str().is_empty(),
+                entry
+                    .link_name()
+                    .expect("read")
+                    .map(std::borrow::Cow::into_owned),
+            ) {
                 (true, _) => {}
-                (false, Some(target)) => again.append_link(&mut header, path, target).expect("added"),
-                (false, None) => again.append_data(&mut header, path, &mut entry).expect("added"),
+                (false, Some(target)) => {
+                    again.append_link(&mut header, path, target).expect("added")
+                }
+                (false, None) => again
+                    .append_data(&mut header, path, &mut entry)
+                    .expect("added"),
             }
         }
         let to = dir.path().join("to");
-        assert_eq!(unpack(&again.into_inner().expect("a tar")[..], &to).expect("unpacked"), [""; 0]);
-        assert_eq!(fs::read_to_string(to.join("link")).expect("through the link"), "#!/bin/sh");
-        assert_eq!((mode(&to.join("sub/run.sh")), mode(&to.join("sub"))), (0o751, 0o555));
+        assert_eq!(
+            unpack(&again.into_inner().expect("a tar")[..], &to).expect("unpacked"),
+            [""; 0]
+        );
+        assert_eq!(
+            fs::read_to_string(to.join("link")).expect("through the link"),
+            "#!/bin/sh"
+        );
+        assert_eq!(
+            (mode(&to.join("sub/run.sh")), mode(&to.join("sub"))),
+            (0o751, 0o555)
+        );
     }
 
     #[test]
@@ -218,10 +276,21 @@ mod tests {
         let (tar, left_out) = pack(dir.path(), "/stage", "top").expect("packed");
         assert_eq!(left_out, ["top/sub/pipe: neither a file nor a folder"]);
         let mut archive = tar::Archive::new(&tar[..]);
-        let packed = archive.entries().expect("a tar").map(|e| e.expect("one").path().expect("a path").into_owned());
-        assert_eq!(packed.collect::<Vec<_>>(), ["stage", "stage/top", "stage/top/sub", "stage/top/sub/file"].map(PathBuf::from));
+        let packed = archive
+            .entries()
+            .expect("a tar")
+            .map(|e| e.expect("one").path().expect("a path").into_owned());
+        assert_eq!(
+            packed.collect::<Vec<_>>(),
+            ["stage", "stage/top", "stage/top/sub", "stage/top/sub/file"].map(PathBuf::from)
+        );
         for named in [&*pipe, Path::new("/dev/null")] {
-            assert_eq!(pack(named, "/stage", "top").expect_err("no file").to_string(), NEITHER);
+            assert_eq!(
+                pack(named, "/stage", "top")
+                    .expect_err("no file")
+                    .to_string(),
+                NEITHER
+            );
         }
     }
 
@@ -229,7 +298,11 @@ mod tests {
     fn a_file_is_read_as_far_as_it_is_long() {
         // a file in /proc has size 0 but contents: a header with a wrong size would break all later entries
         let (tar, _) = pack(Path::new("/proc/self/status"), "/stage", "status").expect("packed");
-        let sizes = tar::Archive::new(&tar[..]).entries().expect("a tar").map(|e| e.expect("one").size()).collect::<Vec<_>>();
+        let sizes = tar::Archive::new(&tar[..])
+            .entries()
+            .expect("a tar")
+            .map(|e| e.expect("one").size())
+            .collect::<Vec<_>>();
         assert_eq!(sizes, [0, 0]);
     }
 
@@ -238,7 +311,10 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let there = dir.path().join("there");
         let _bound = UnixListener::bind(&there).expect("bound");
-        for (kind, name, to) in [(EntryType::Regular, "top", &*there), (EntryType::Symlink, "top/there", dir.path())] {
+        for (kind, name, to) in [
+            (EntryType::Regular, "top", &*there),
+            (EntryType::Symlink, "top/there", dir.path()),
+        ] {
             let mut tar = Builder::new(Vec::new());
             let mut header = Header::new_gnu();
             header.set_entry_type(kind);
@@ -247,11 +323,20 @@ mod tests {
             if kind == EntryType::Symlink {
                 tar.append_link(&mut header, name, "a").expect("added");
             } else {
-                tar.append_data(&mut header, name, io::empty()).expect("added");
+                tar.append_data(&mut header, name, io::empty())
+                    .expect("added");
             }
-            let refused = unpack(&tar.into_inner().expect("a tar")[..], to).expect_err("a socket").to_string();
+            let refused = unpack(&tar.into_inner().expect("a tar")[..], to)
+                .expect_err("a socket")
+                .to_string();
             assert_eq!(refused, format!("{} is no regular file", there.display()));
-            assert!(there.symlink_metadata().expect("there").file_type().is_socket());
+            assert!(
+                there
+                    .symlink_metadata()
+                    .expect("there")
+                    .file_type()
+                    .is_socket()
+            );
         }
     }
 
@@ -272,7 +357,15 @@ mod tests {
                 header.as_old_mut().linkname[..link.len()].copy_from_slice(link.as_bytes());
             }
             header.set_cksum();
-            tar.append(&header, if link.is_none() { &b"evil"[..] } else { &b""[..] }).expect("added");
+            tar.append(
+                &header,
+                if link.is_none() {
+                    &b"evil"[..]
+                } else {
+                    &b""[..]
+                },
+            )
+            .expect("added");
         };
         add("top/../../outside", EntryType::Regular, None);
         add("/outside", EntryType::Regular, None);
@@ -289,7 +382,10 @@ mod tests {
         let left_out = unpack(&tar.into_inner().expect("a tar")[..], &to).expect("unpacked");
         assert_eq!(left_out.len(), 6, "{left_out:#?}");
         assert_eq!(fs::read_to_string(&outside).expect("there"), "mine");
-        assert_eq!(fs::read_to_string(to.join("sub/fine")).expect("there"), "evil");
+        assert_eq!(
+            fs::read_to_string(to.join("sub/fine")).expect("there"),
+            "evil"
+        );
         assert!(!to.join("up").exists() && !to.join("root").exists());
         assert!(!Path::new("/outside").exists());
     }

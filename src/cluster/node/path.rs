@@ -5,7 +5,10 @@ pub const KUBEADM_CONFIG: &str = "/kind/kubeadm.conf";
 /// Kubeconfig for discovery by file (kinder's path).
 pub const DISCOVERY: &str = "/kinder/discovery.conf";
 /// Client certificate and key for discovery, if they are not in that file (kinder's paths).
-pub const DISCOVERY_CLIENT: [&str; 2] = ["/kinder/discovery-client-cert.pem", "/kinder/discovery-client-key.pem"];
+pub const DISCOVERY_CLIENT: [&str; 2] = [
+    "/kinder/discovery-client-cert.pem",
+    "/kinder/discovery-client-key.pem",
+];
 /// Patches for kubeadm (kinder's path).
 pub const PATCHES: &str = "/kinder/patches";
 /// The folder for upgrades: one folder for each version, and the file `version` (kinder's paths).
@@ -65,10 +68,17 @@ pub const PEER_PORT: u16 = 2380;
 /// Where etcd serves its metrics, also while it serves no clients.
 pub const ETCD_METRICS: &str = "127.0.0.1:2381";
 /// CA, certificate and key of etcd's health check, as kubeadm writes them.
-pub const KUBEADM_ETCD: [&str; 3] =
-    [ETCD_CA, "/etc/kubernetes/pki/etcd/healthcheck-client.crt", "/etc/kubernetes/pki/etcd/healthcheck-client.key"];
+pub const KUBEADM_ETCD: [&str; 3] = [
+    ETCD_CA,
+    "/etc/kubernetes/pki/etcd/healthcheck-client.crt",
+    "/etc/kubernetes/pki/etcd/healthcheck-client.key",
+];
 /// CA, certificate and key of a client, on nodes with etcd alone.
-pub const ETCD_CLIENT: [&str; 3] = ["/etc/etcd/pki/ca.crt", "/etc/etcd/pki/client.crt", "/etc/etcd/pki/client.key"];
+pub const ETCD_CLIENT: [&str; 3] = [
+    "/etc/etcd/pki/ca.crt",
+    "/etc/etcd/pki/client.crt",
+    "/etc/etcd/pki/client.key",
+];
 /// Certificate and key of the member, for clients and peers, on nodes with etcd alone.
 pub const ETCD_SERVER: [&str; 2] = ["/etc/etcd/pki/server.crt", "/etc/etcd/pki/server.key"];
 /// The etcd binary, on nodes with etcd alone.

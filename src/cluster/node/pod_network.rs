@@ -21,14 +21,24 @@ pub struct PodNetwork {
 impl PodNetwork {
     /// Adds the files that depend on the ranges.
     pub(super) fn add_files(&self, archive: &mut Archive) -> io::Result<()> {
-        archive.file(path::POD_RANGE, 0o644, format!("{}\n", self.range).as_bytes())?;
+        archive.file(
+            path::POD_RANGE,
+            0o644,
+            format!("{}\n", self.range).as_bytes(),
+        )?;
         archive.file(path::CNI, 0o644, self.conflist().as_bytes())?;
         archive.file(path::NETWORK, 0o755, self.script().as_bytes())
     }
 
     fn script(&self) -> String {
-        let routes: Vec<String> = self.routes.iter().map(|(range, address)| format!("{range} via {address}")).collect();
-        include_str!("../../../images/node/network").replace("@RANGE@", &self.range.to_string()).replace("@ROUTES@", &routes.join("\n"))
+        let routes: Vec<String> = self
+            .routes
+            .iter()
+            .map(|(range, address)| format!("{range} via {address}"))
+            .collect();
+        include_str!("../../../images/node/network")
+            .replace("@RANGE@", &self.range.to_string())
+            .replace("@ROUTES@", &routes.join("\n"))
     }
 
     /// A CNI network with addresses from a local range: it needs no download and no daemon. Packets are routed, not bridged: on a
@@ -37,21 +47,39 @@ impl PodNetwork {
         let ipam = json!({"type": "host-local", "ranges": [[{"subnet": self.range.to_string()}]], "routes": [{"dst": "0.0.0.0/0"}]});
         let plugins = json!([{"type": "ptp", "ipam": ipam}, {"type": "portmap", "capabilities": {"portMappings": true}}]);
 
-        format!("{:#}\n", json!({"cniVersion": "1.0.0", "name": "pods", "plugins": plugins}))
+        format!(
+            "{:#}\n",
+            json!({"cniVersion": "1.0.0", "name": "pods", "plugins": plugins})
+        )
     }
 }
 
 /// Adds the services that set the routes at each boot, and the `podCIDR` at each start of the kubelet.
 pub(super) fn add_services(archive: &mut Archive) -> io::Result<()> {
-    archive.file(path::SET_POD_CIDR, 0o755, include_bytes!("../../../images/node/set-pod-cidr"))?;
+    archive.file(
+        path::SET_POD_CIDR,
+        0o755,
+        include_bytes!("../../../images/node/set-pod-cidr"),
+    )?;
 
     for (name, wanted_by, text) in [
-        ("joinder-network.service", "multi-user.target", include_str!("../../../images/node/joinder-network.service")),
-        ("joinder-pod-cidr.service", "kubelet.service", include_str!("../../../images/node/joinder-pod-cidr.service")),
+        (
+            "joinder-network.service",
+            "multi-user.target",
+            include_str!("../../../images/node/joinder-network.service"),
+        ),
+        (
+            "joinder-pod-cidr.service",
+            "kubelet.service",
+            include_str!("../../../images/node/joinder-pod-cidr.service"),
+        ),
     ] {
         let unit = format!("/etc/systemd/system/{name}");
         archive.file(&unit, 0o644, text.as_bytes())?;
-        archive.link(&format!("/etc/systemd/system/{wanted_by}.wants/{name}"), &unit)?;
+        archive.link(
+            &format!("/etc/systemd/system/{wanted_by}.wants/{name}"),
+            &unit,
+        )?;
     }
     Ok(())
 }
@@ -68,28 +96,54 @@ mod tests {
     fn run_script(node_resolv_conf: &str) -> (String, String) {
         let dir = tempfile::tempdir().expect("a folder");
         let ip = "if [ $2 = show ]; then echo 10.244.2.0/24 via 10.213.0.12; echo 172.29.2.0/26 via 10.213.0.12; else echo ip $*; fi";
-        for (name, text) in [("ip", ip), ("nft", "cat"), ("node.conf", node_resolv_conf), ("pods.conf", "nameserver 10.213.0.1")] {
+        for (name, text) in [
+            ("ip", ip),
+            ("nft", "cat"),
+            ("node.conf", node_resolv_conf),
+            ("pods.conf", "nameserver 10.213.0.1"),
+        ] {
             fs::write(dir.path().join(name), format!("#!/bin/sh\n{text}\n")).expect("written");
             fs::set_permissions(dir.path().join(name), Permissions::from_mode(0o755)).expect("set");
         }
 
         let network = PodNetwork {
             range: "172.29.1.0/26".parse().expect("a range"),
-            routes: [2, 3].map(|n| (Ipv4Net::new_assert(Ipv4Addr::new(172, 29, n, 0), 26), Ipv4Addr::new(10, 213, 0, 10 + n))).into(),
+            routes: [2, 3]
+                .map(|n| {
+                    (
+                        Ipv4Net::new_assert(Ipv4Addr::new(172, 29, n, 0), 26),
+                        Ipv4Addr::new(10, 213, 0, 10 + n),
+                    )
+                })
+                .into(),
         };
-        let script = network.script().replace("/etc/resolv.conf", "node.conf").replace(path::RESOLV, "pods.conf");
+        let script = network
+            .script()
+            .replace("/etc/resolv.conf", "node.conf")
+            .replace(path::RESOLV, "pods.conf");
         let path = format!("{}:/usr/bin:/bin", dir.path().display());
-        let output = Command::new("sh").args(["-c", &script]).current_dir(&dir).env("PATH", path).output().expect("sh");
+        let output = Command::new("sh")
+            .args(["-c", &script])
+            .current_dir(&dir)
+            .env("PATH", path)
+            .output()
+            .expect("sh");
         assert!(output.status.success(), "{output:?}");
 
-        (String::from_utf8_lossy(&output.stdout).into_owned(), fs::read_to_string(dir.path().join("pods.conf")).expect("read"))
+        (
+            String::from_utf8_lossy(&output.stdout).into_owned(),
+            fs::read_to_string(dir.path().join("pods.conf")).expect("read"),
+        )
     }
 
     #[test]
     fn every_other_node_gets_a_route() {
         let (output, _) = run_script("");
 
-        let commands: Vec<&str> = output.lines().filter(|line| line.starts_with("ip ")).collect();
+        let commands: Vec<&str> = output
+            .lines()
+            .filter(|line| line.starts_with("ip "))
+            .collect();
         let expected = [
             "ip route del 10.244.2.0/24 proto 213",
             "ip route replace 172.29.2.0/26 via 10.213.0.12 proto 213",
@@ -104,7 +158,14 @@ mod tests {
 
     #[test]
     fn pods_use_the_name_servers_of_their_node_unless_those_are_on_loopback() {
-        assert_eq!(run_script("search lan\nnameserver 192.168.65.254\noptions ndots:0").1, "nameserver 192.168.65.254\n");
-        assert!(run_script("nameserver 127.0.0.11").1.ends_with("nameserver 10.213.0.1\n"));
+        assert_eq!(
+            run_script("search lan\nnameserver 192.168.65.254\noptions ndots:0").1,
+            "nameserver 192.168.65.254\n"
+        );
+        assert!(
+            run_script("nameserver 127.0.0.11")
+                .1
+                .ends_with("nameserver 10.213.0.1\n")
+        );
     }
 }

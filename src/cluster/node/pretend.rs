@@ -14,7 +14,8 @@ use tokio::io::{AsyncBufReadExt, BufReader, duplex};
 use crate::agent;
 use crate::engine::api::Pipe;
 use crate::engine::{
-    Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pulling, Runtime, RuntimeError, Tar, Volume,
+    Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pulling, Runtime,
+    RuntimeError, Tar, Volume,
 };
 use crate::sys::lock;
 
@@ -37,7 +38,11 @@ pub struct Pretend {
 impl Pretend {
     /// Wraps `real`, which is only read.
     pub fn new(real: Arc<dyn Runtime>, publish: Tell) -> Self {
-        Self { real, publish, written: Mutex::default() }
+        Self {
+            real,
+            publish,
+            written: Mutex::default(),
+        }
     }
 
     fn write(&self, name: &str, tar: Tar) -> std::io::Result<()> {
@@ -57,7 +62,12 @@ impl Pretend {
 }
 
 fn failed(said: String) -> RuntimeError {
-    RuntimeError { op: "pretend to change", target: "the cluster".into(), said, fault: Fault::Other }
+    RuntimeError {
+        op: "pretend to change",
+        target: "the cluster".into(),
+        said,
+        fault: Fault::Other,
+    }
 }
 
 /// The result of calls that no action makes.
@@ -125,21 +135,35 @@ impl Runtime for Pretend {
     }
 
     async fn get(&self, name: &str, path: &str, to: &mut (dyn Write + Send)) -> Result<()> {
-        let kept = lock(&self.written).get(&(name.to_owned(), path.to_owned())).cloned();
-        let Some(tar) = kept else { return self.real.get(name, path, to).await };
+        let kept = lock(&self.written)
+            .get(&(name.to_owned(), path.to_owned()))
+            .cloned();
+        let Some(tar) = kept else {
+            return self.real.get(name, path, to).await;
+        };
         to.write_all(&tar).map_err(|e| failed(e.to_string()))
     }
 
     /// Starts an agent: all commands are run by agents.
     async fn exec(&self, name: &str, _: &[String]) -> Result<Exec> {
         let (input, requests) = duplex(PIPE);
-        let start = (BufReader::new(requests).lines(), self.publish.clone(), name.to_owned());
+        let start = (
+            BufReader::new(requests).lines(),
+            self.publish.clone(),
+            name.to_owned(),
+        );
         let output = stream::unfold(start, async |(mut lines, publish, name)| {
             let line = lines.next_line().await.ok()??;
-            let reply = agent::pretend(&line, |argv| publish(&format!("{name}: run {}", crate::sys::shell::line(argv))));
+            let reply = agent::pretend(&line, |argv| {
+                publish(&format!("{name}: run {}", crate::sys::shell::line(argv)))
+            });
             Some((Ok((Pipe::Out, reply.into())), (lines, publish, name)))
         });
-        Ok(Exec { id: name.to_owned(), input: Box::pin(input), output: output.boxed() })
+        Ok(Exec {
+            id: name.to_owned(),
+            input: Box::pin(input),
+            output: output.boxed(),
+        })
     }
 
     async fn exec_code(&self, _: &str) -> Result<Option<i64>> {

@@ -14,7 +14,11 @@ impl Node {
     ///
     /// # Errors
     /// The engine's, or [`NodeError::Boot`]; the container may then be stopped.
-    pub async fn restart(&self, grace: Option<Duration>, stop: &CancellationToken) -> Result<String> {
+    pub async fn restart(
+        &self,
+        grace: Option<Duration>,
+        stop: &CancellationToken,
+    ) -> Result<String> {
         let how = self.end(grace, stop).await?;
         self.begin(stop).await?;
         Ok(how)
@@ -30,15 +34,26 @@ impl Node {
             None => self.runtime.signal(&self.name, "SIGKILL").await?,
         }
         // the engine ignores a start that comes before it has noticed the end
-        let patience = Patience { limit: BOOT, every: Duration::from_millis(50), stop: stop.clone() };
-        let ended = wait(format!("end of container {}", self.name), &patience, || async {
-            match self.trouble().await {
-                Ok(Some(how)) => Attempt::Done(how),
-                Ok(None) => Attempt::NotYet("it still runs".into()),
-                Err(e) => Attempt::Never(e.to_string()),
-            }
-        });
-        ended.await.map_err(|wait| NodeError::Boot { wait, log: String::new() })
+        let patience = Patience {
+            limit: BOOT,
+            every: Duration::from_millis(50),
+            stop: stop.clone(),
+        };
+        let ended = wait(
+            format!("end of container {}", self.name),
+            &patience,
+            || async {
+                match self.trouble().await {
+                    Ok(Some(how)) => Attempt::Done(how),
+                    Ok(None) => Attempt::NotYet("it still runs".into()),
+                    Err(e) => Attempt::Never(e.to_string()),
+                }
+            },
+        );
+        ended.await.map_err(|wait| NodeError::Boot {
+            wait,
+            log: String::new(),
+        })
     }
 
     /// Starts a stopped container, and waits until containerd and the agent answer.

@@ -40,7 +40,12 @@ impl Pace {
         if node.role == Role::Etcd {
             return node.etcd();
         }
-        EtcdAccess { address: path::ETCD.into(), ca: path::ETCD_CA.into(), cert: None, key: path::ETCD_CA_KEY.into() }
+        EtcdAccess {
+            address: path::ETCD.into(),
+            ca: path::ETCD_CA.into(),
+            cert: None,
+            key: path::ETCD_CA_KEY.into(),
+        }
     }
 }
 
@@ -54,7 +59,11 @@ pub(super) struct Shared {
 }
 
 /// Publishes the set of voters each time it changes.
-pub(super) async fn count_voters(events: Bus, voters: watch::Sender<BTreeSet<String>>, stop: CancellationToken) {
+pub(super) async fn count_voters(
+    events: Bus,
+    voters: watch::Sender<BTreeSet<String>>,
+    stop: CancellationToken,
+) {
     let mut entry = events.subscribe();
     loop {
         let now = events.state(|state| state.cluster.voting());
@@ -138,7 +147,10 @@ pub(super) async fn drive(node: Arc<Node>, shared: Shared, stop: CancellationTok
 
 /// Waits until the node needs other clients; `false` if the voters are no longer counted.
 async fn changed(voters: &mut watch::Receiver<BTreeSet<String>>, node: &str, before: Part) -> bool {
-    voters.wait_for(|voters| part(voters, node) != before).await.is_ok()
+    voters
+        .wait_for(|voters| part(voters, node) != before)
+        .await
+        .is_ok()
 }
 
 /// Runs the clients of one node until one of them ends.
@@ -146,22 +158,54 @@ async fn calls(agent: &Agent, node: &Node, shared: &Shared, part: Part) -> Resul
     let pace = &shared.pace;
     let (etcd, prefix) = (Pace::access(node), Pace::prefix(&pace.run));
     let load = |name: String, node: &str, rate: u32, client: Client| {
-        let from = shared.events.state(|state| state.cluster.history.next(&name));
-        Load { name, node: node.to_owned(), every: Duration::from_secs(1) / rate.max(1), from, client }
+        let from = shared
+            .events
+            .state(|state| state.cluster.history.next(&name));
+        Load {
+            name,
+            node: node.to_owned(),
+            every: Duration::from_secs(1) / rate.max(1),
+            from,
+            client,
+        }
     };
     let index = u64::from(node.index);
-    let writer = Client::Writer { etcd: etcd.clone(), prefix: prefix.clone(), index, value_size: pace.value_size };
+    let writer = Client::Writer {
+        etcd: etcd.clone(),
+        prefix: prefix.clone(),
+        index,
+        value_size: pace.value_size,
+    };
     let mut all = vec![
-        load(format!("writer {}", node.name), &node.name, pace.writes, writer),
-        load(format!("reader {}", node.name), &node.name, pace.reads, Client::Reader { etcd, prefix }),
+        load(
+            format!("writer {}", node.name),
+            &node.name,
+            pace.writes,
+            writer,
+        ),
+        load(
+            format!("reader {}", node.name),
+            &node.name,
+            pace.reads,
+            Client::Reader { etcd, prefix },
+        ),
     ];
     if part == Part::First && node.role == Role::ControlPlane {
         let config_map = format!("joinder-{}", pace.run);
-        let writer = Client::ApiWriter { config_map: config_map.clone() };
+        let writer = Client::ApiWriter {
+            config_map: config_map.clone(),
+        };
         all.push(load("api-writer".into(), "", pace.reads, writer));
-        all.push(load("api-reader".into(), "", pace.reads, Client::ApiReader { config_map }));
+        all.push(load(
+            "api-reader".into(),
+            "",
+            pace.reads,
+            Client::ApiReader { config_map },
+        ));
     }
-    let each = all.into_iter().map(|load| Box::pin(follow(agent, load, shared)));
+    let each = all
+        .into_iter()
+        .map(|load| Box::pin(follow(agent, load, shared)));
     futures_util::future::select_all(each).await.0
 }
 

@@ -50,22 +50,34 @@ impl Observer {
             clients: None,
         };
         nodes.into_iter().for_each(|node| this.add(node));
-        this.samplers.spawn(compare(this.nodes.clone(), this.events.clone(), this.stop.clone()));
+        this.samplers.spawn(compare(
+            this.nodes.clone(),
+            this.events.clone(),
+            this.stop.clone(),
+        ));
         this
     }
 
     /// Observes one more node.
     pub fn add(&mut self, node: &Arc<Node>) {
         let stop = self.stop.child_token();
-        self.each.insert(node.name.clone(), (node.clone(), stop.clone()));
+        self.each
+            .insert(node.name.clone(), (node.clone(), stop.clone()));
         lock(&self.nodes).insert(node.name.clone(), node.clone());
         if node.role.has_member() {
-            self.samplers.spawn(watch_node(node.clone(), self.events.clone(), stop.clone(), true));
+            self.samplers.spawn(watch_node(
+                node.clone(),
+                self.events.clone(),
+                stop.clone(),
+                true,
+            ));
             if let Some(shared) = &self.clients {
-                self.samplers.spawn(clients::drive(node.clone(), shared.clone(), stop.clone()));
+                self.samplers
+                    .spawn(clients::drive(node.clone(), shared.clone(), stop.clone()));
             }
         }
-        self.samplers.spawn(watch_node(node.clone(), self.events.clone(), stop, false));
+        self.samplers
+            .spawn(watch_node(node.clone(), self.events.clone(), stop, false));
     }
 
     /// Stops observing a node that will be removed; earlier samples stay.
@@ -74,7 +86,10 @@ impl Observer {
             stop.cancel();
         }
         lock(&self.nodes).remove(node);
-        self.events.publish(Event::NodeChanged { node: node.to_owned(), change: NodeChange::Removed });
+        self.events.publish(Event::NodeChanged {
+            node: node.to_owned(),
+            change: NodeChange::Removed,
+        });
     }
 
     /// Compares the hashes of all voters' data, unless there is a learner.
@@ -85,10 +100,23 @@ impl Observer {
     /// Starts joinder's own clients on every node whose member is a voter, also on later ones.
     pub fn load(&mut self, pace: Pace) {
         let (tell, voters) = watch::channel(BTreeSet::new());
-        let shared = Shared { pace, events: self.events.clone(), voters };
-        self.samplers.spawn(clients::count_voters(self.events.clone(), tell, self.stop.clone()));
-        for (node, stop) in self.each.values().filter(|(node, _)| node.role.has_member()) {
-            self.samplers.spawn(clients::drive(node.clone(), shared.clone(), stop.clone()));
+        let shared = Shared {
+            pace,
+            events: self.events.clone(),
+            voters,
+        };
+        self.samplers.spawn(clients::count_voters(
+            self.events.clone(),
+            tell,
+            self.stop.clone(),
+        ));
+        for (node, stop) in self
+            .each
+            .values()
+            .filter(|(node, _)| node.role.has_member())
+        {
+            self.samplers
+                .spawn(clients::drive(node.clone(), shared.clone(), stop.clone()));
         }
         self.clients = Some(shared);
     }
@@ -102,7 +130,9 @@ impl Observer {
     pub fn promoted(&self, node: &str, since: Stamp) -> bool {
         self.look(|cluster| {
             let lives = cluster.lives.values().filter(|life| life.is_on(node));
-            lives.filter_map(|life| life.sight(Moment::Promoted)).any(|sight| sight.at >= since)
+            lives
+                .filter_map(|life| life.sight(Moment::Promoted))
+                .any(|sight| sight.at >= since)
         })
     }
 
@@ -135,9 +165,15 @@ async fn watch_node(node: Arc<Node>, events: Bus, stop: CancellationToken, membe
             why = measure(&agent, &node, &events), if !member => why,
         };
         drop(agent);
-        events.publish(Event::NodeChanged { node: node.name.clone(), change: NodeChange::AgentLost { why: why.clone() } });
+        events.publish(Event::NodeChanged {
+            node: node.name.clone(),
+            change: NodeChange::AgentLost { why: why.clone() },
+        });
         if member {
-            events.warn(format!("{} is not watched until it is back: {why}", node.name));
+            events.warn(format!(
+                "{} is not watched until it is back: {why}",
+                node.name
+            ));
         }
         tokio::select! {
             () = stop.cancelled() => return,
@@ -150,18 +186,39 @@ async fn watch_node(node: Arc<Node>, events: Bus, stop: CancellationToken, membe
 async fn measure(agent: &Agent, node: &Node, events: &Bus) -> String {
     let log = node.etcd_log().map(str::to_owned);
     let node = node.name.clone();
-    let mut replies = agent.call(Call::Meter { node: node.clone(), every: METER, log });
+    let mut replies = agent.call(Call::Meter {
+        node: node.clone(),
+        every: METER,
+        log,
+    });
     loop {
         match replies.next().await {
-            Ok(CallResult::Metered { seen, used, metrics }) => {
+            Ok(CallResult::Metered {
+                seen,
+                used,
+                metrics,
+            }) => {
                 for (component, usage) in used {
-                    events.publish(Event::Used { node: node.clone(), component, seen, usage });
+                    events.publish(Event::Used {
+                        node: node.clone(),
+                        component,
+                        seen,
+                        usage,
+                    });
                 }
                 if let Some(metrics) = metrics {
-                    events.publish(Event::Metrics { node: node.clone(), seen, metrics });
+                    events.publish(Event::Metrics {
+                        node: node.clone(),
+                        seen,
+                        metrics,
+                    });
                 }
             }
-            Ok(CallResult::Noticed { seen, notice }) => drop(events.publish(Event::Noticed { node: node.clone(), seen, notice })),
+            Ok(CallResult::Noticed { seen, notice }) => drop(events.publish(Event::Noticed {
+                node: node.clone(),
+                seen,
+                notice,
+            })),
             Ok(_) => {}
             Err(AgentError::Refused { why, .. }) => return why,
             Err(error) => return error.to_string(),
@@ -173,10 +230,17 @@ async fn measure(agent: &Agent, node: &Node, events: &Bus) -> String {
 async fn sample(agent: &Agent, node: &Node, events: &Bus) -> String {
     // on a slow machine, samples would take the time that the cluster needs
     let pace = |usual| extended(usual).min(METER / 2);
-    let mut replies = agent.call(Call::Watch { etcd: node.etcd(), every: pace(EVERY), busy: pace(BUSY) });
+    let mut replies = agent.call(Call::Watch {
+        etcd: node.etcd(),
+        every: pace(EVERY),
+        busy: pace(BUSY),
+    });
     loop {
         match replies.next().await {
-            Ok(CallResult::Sample { sample }) => drop(events.publish(Event::Etcd { node: node.name.clone(), sample })),
+            Ok(CallResult::Sample { sample }) => drop(events.publish(Event::Etcd {
+                node: node.name.clone(),
+                sample,
+            })),
             Err(AgentError::Refused { why, .. }) => return why,
             Ok(_) => {}
             Err(e) => return e.to_string(),

@@ -50,7 +50,10 @@ enum ContextError {
     #[error("it does not exist")]
     Missing,
     #[error("cannot read {}: {source}", path.display())]
-    Unreadable { path: PathBuf, source: std::io::Error },
+    Unreadable {
+        path: PathBuf,
+        source: std::io::Error,
+    },
 }
 
 /// What the choice depends on.
@@ -67,7 +70,12 @@ impl Endpoint {
     /// # Errors
     /// If the selected context cannot be read.
     pub fn choose() -> Result<Self, RuntimeError> {
-        Settings { host: env::var("DOCKER_HOST"), context: env::var("DOCKER_CONTEXT"), config_dir: config_dir() }.choose()
+        Settings {
+            host: env::var("DOCKER_HOST"),
+            context: env::var("DOCKER_CONTEXT"),
+            config_dir: config_dir(),
+        }
+        .choose()
     }
 
     /// The path of its socket.
@@ -90,24 +98,41 @@ impl Endpoint {
 
     /// An error while connecting. A context is named, because it may have been selected long ago.
     pub(super) fn error(&self, fault: Fault, message: String) -> RuntimeError {
-        let target = if matches!(self.origin, Origin::Context(_)) { self.to_string() } else { self.address_without_user() };
-        RuntimeError { op: "reach the container engine at", target, said: message, fault }
+        let target = if matches!(self.origin, Origin::Context(_)) {
+            self.to_string()
+        } else {
+            self.address_without_user()
+        };
+        RuntimeError {
+            op: "reach the container engine at",
+            target,
+            said: message,
+            fault,
+        }
     }
 
     /// An error because nothing listens on its socket.
     pub(super) fn unreachable(&self, error: &std::io::Error) -> RuntimeError {
         match &self.origin {
-            _ if error.kind() == ErrorKind::PermissionDenied => self.error(Fault::Denied, error.to_string()),
-            Origin::Context(context) => {
-                self.error(Fault::Other, format!("{error}\nhint: start that engine, or use the default one: {}", context.how_to_leave()))
+            _ if error.kind() == ErrorKind::PermissionDenied => {
+                self.error(Fault::Denied, error.to_string())
             }
+            Origin::Context(context) => self.error(
+                Fault::Other,
+                format!(
+                    "{error}\nhint: start that engine, or use the default one: {}",
+                    context.how_to_leave()
+                ),
+            ),
             Origin::Variable | Origin::Default => self.error(Fault::Unreachable, error.to_string()),
         }
     }
 
     fn address_without_user(&self) -> String {
         match self.address.split_once("://") {
-            Some((scheme, rest)) if scheme != "unix" => format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest)),
+            Some((scheme, rest)) if scheme != "unix" => {
+                format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest))
+            }
             _ => self.address.clone(),
         }
     }
@@ -127,13 +152,20 @@ impl fmt::Display for Endpoint {
 impl Context {
     /// The command that selects the default context.
     fn how_to_leave(&self) -> &'static str {
-        if self.is_from_variable { "export DOCKER_CONTEXT=default" } else { "docker context use default" }
+        if self.is_from_variable {
+            "export DOCKER_CONTEXT=default"
+        } else {
+            "docker context use default"
+        }
     }
 
     /// `None` if it names no address.
     fn read_address(&self, config_dir: Option<&Path>) -> Result<Option<String>, ContextError> {
         let config_dir = config_dir.ok_or(ContextError::Missing)?;
-        let path = config_dir.join(format!("contexts/meta/{:x}/meta.json", Sha256::digest(&self.name)));
+        let path = config_dir.join(format!(
+            "contexts/meta/{:x}/meta.json",
+            Sha256::digest(&self.name)
+        ));
 
         match read_json(&path) {
             Ok(meta) => Ok(text(&meta["Endpoints"]["docker"]["Host"])),
@@ -143,8 +175,16 @@ impl Context {
     }
 
     fn error(&self, error: &ContextError) -> RuntimeError {
-        let message = format!("{error}\nhint: choose one of `docker context ls`, or use the default engine: {}", self.how_to_leave());
-        RuntimeError { op: "use", target: self.to_string(), said: message, fault: Fault::Other }
+        let message = format!(
+            "{error}\nhint: choose one of `docker context ls`, or use the default engine: {}",
+            self.how_to_leave()
+        );
+        RuntimeError {
+            op: "use",
+            target: self.to_string(),
+            said: message,
+            fault: Fault::Other,
+        }
     }
 }
 
@@ -161,19 +201,33 @@ impl fmt::Display for Context {
 impl Settings {
     fn choose(self) -> Result<Endpoint, RuntimeError> {
         if let Some(address) = self.host {
-            return Ok(Endpoint { address, origin: Origin::Variable });
+            return Ok(Endpoint {
+                address,
+                origin: Origin::Variable,
+            });
         }
 
         let Some(context) = self.selected_context() else {
-            return Ok(Endpoint { address: default_address(), origin: Origin::Default });
+            return Ok(Endpoint {
+                address: default_address(),
+                origin: Origin::Default,
+            });
         };
-        let address = context.read_address(self.config_dir.as_deref()).map_err(|error| context.error(&error))?;
-        Ok(Endpoint { address: address.unwrap_or_else(default_address), origin: Origin::Context(context) })
+        let address = context
+            .read_address(self.config_dir.as_deref())
+            .map_err(|error| context.error(&error))?;
+        Ok(Endpoint {
+            address: address.unwrap_or_else(default_address),
+            origin: Origin::Context(context),
+        })
     }
 
     fn selected_context(&self) -> Option<Context> {
         let name = self.context.clone().or_else(|| self.current_context())?;
-        (name != DEFAULT_CONTEXT).then_some(Context { name, is_from_variable: self.context.is_some() })
+        (name != DEFAULT_CONTEXT).then_some(Context {
+            name,
+            is_from_variable: self.context.is_some(),
+        })
     }
 
     /// `docker` too goes on without a configuration that it cannot read.
@@ -185,11 +239,15 @@ impl Settings {
 
 /// The folder with the settings of the `docker` program.
 pub(super) fn config_dir() -> Option<PathBuf> {
-    env::var("DOCKER_CONFIG").map(PathBuf::from).or_else(|| Some(Path::new(&env::var("HOME")?).join(".docker")))
+    env::var("DOCKER_CONFIG")
+        .map(PathBuf::from)
+        .or_else(|| Some(Path::new(&env::var("HOME")?).join(".docker")))
 }
 
 fn default_address() -> String {
-    let socket = DEFAULT_SOCKETS.into_iter().find(|socket| Path::new(socket).exists());
+    let socket = DEFAULT_SOCKETS
+        .into_iter()
+        .find(|socket| Path::new(socket).exists());
     format!("unix://{}", socket.unwrap_or(DEFAULT_SOCKETS[0]))
 }
 
@@ -198,7 +256,10 @@ fn read_json(path: &Path) -> std::io::Result<Value> {
 }
 
 fn text(value: &Value) -> Option<String> {
-    value.as_str().filter(|text| !text.is_empty()).map(str::to_owned)
+    value
+        .as_str()
+        .filter(|text| !text.is_empty())
+        .map(str::to_owned)
 }
 
 #[cfg(test)]
@@ -208,18 +269,28 @@ mod tests {
     use super::*;
 
     /// Where and what `docker context create desktop-linux` writes.
-    const DESKTOP_DIR: &str = "contexts/meta/fe9c6bd7a66301f49ca9b6a70b217107cd1284598bfc254700c989b916da791e";
-    const DESKTOP: &str =
-        r#"{"Name":"desktop-linux","Metadata":{},"Endpoints":{"docker":{"Host":"unix:///d.sock","SkipTLSVerify":false}}}"#;
+    const DESKTOP_DIR: &str =
+        "contexts/meta/fe9c6bd7a66301f49ca9b6a70b217107cd1284598bfc254700c989b916da791e";
+    const DESKTOP: &str = r#"{"Name":"desktop-linux","Metadata":{},"Endpoints":{"docker":{"Host":"unix:///d.sock","SkipTLSVerify":false}}}"#;
     const DESKTOP_IS_CURRENT: &str = r#"{"auths":{},"currentContext":"desktop-linux"}"#;
 
-    fn choose(host: Option<&str>, context: Option<&str>, config: &str, meta: &str) -> Result<Endpoint, RuntimeError> {
+    fn choose(
+        host: Option<&str>,
+        context: Option<&str>,
+        config: &str,
+        meta: &str,
+    ) -> Result<Endpoint, RuntimeError> {
         let dir = tempfile::tempdir().expect("a folder");
         fs::create_dir_all(dir.path().join(DESKTOP_DIR)).expect("made");
         fs::write(dir.path().join(DESKTOP_DIR).join("meta.json"), meta).expect("written");
         fs::write(dir.path().join("config.json"), config).expect("written");
 
-        Settings { host: host.map(str::to_owned), context: context.map(str::to_owned), config_dir: Some(dir.path().into()) }.choose()
+        Settings {
+            host: host.map(str::to_owned),
+            context: context.map(str::to_owned),
+            config_dir: Some(dir.path().into()),
+        }
+        .choose()
     }
 
     #[test]
@@ -227,26 +298,64 @@ mod tests {
         let default = format!("{} (the default)", default_address());
 
         for (host, context, config, expected) in [
-            (Some("unix:///h.sock"), Some("none"), DESKTOP_IS_CURRENT, "unix:///h.sock (from DOCKER_HOST)"),
-            (None, Some("desktop-linux"), "{}", r#"unix:///d.sock (from the Docker context "desktop-linux" in DOCKER_CONTEXT)"#),
-            (None, None, DESKTOP_IS_CURRENT, r#"unix:///d.sock (from the current Docker context "desktop-linux")"#),
+            (
+                Some("unix:///h.sock"),
+                Some("none"),
+                DESKTOP_IS_CURRENT,
+                "unix:///h.sock (from DOCKER_HOST)",
+            ),
+            (
+                None,
+                Some("desktop-linux"),
+                "{}",
+                r#"unix:///d.sock (from the Docker context "desktop-linux" in DOCKER_CONTEXT)"#,
+            ),
+            (
+                None,
+                None,
+                DESKTOP_IS_CURRENT,
+                r#"unix:///d.sock (from the current Docker context "desktop-linux")"#,
+            ),
             (None, Some("default"), DESKTOP_IS_CURRENT, &default),
             (None, None, r#"{"currentContext":""}"#, &default),
             (None, None, "no JSON", &default),
         ] {
-            assert_eq!(choose(host, context, config, DESKTOP).expect("chosen").to_string(), expected);
+            assert_eq!(
+                choose(host, context, config, DESKTOP)
+                    .expect("chosen")
+                    .to_string(),
+                expected
+            );
         }
-        assert_eq!(Settings::default().choose().expect("chosen").to_string(), default);
+        assert_eq!(
+            Settings::default().choose().expect("chosen").to_string(),
+            default
+        );
     }
 
     #[test]
     fn a_context_that_cannot_be_read_is_not_replaced_by_another_engine() {
-        let missing = choose(None, Some("colima"), "{}", DESKTOP).expect_err("missing").to_string();
-        assert!(missing.starts_with("cannot use the Docker context \"colima\" in DOCKER_CONTEXT: it does not exist\n"), "{missing}");
-        assert!(missing.ends_with("export DOCKER_CONTEXT=default"), "{missing}");
+        let missing = choose(None, Some("colima"), "{}", DESKTOP)
+            .expect_err("missing")
+            .to_string();
+        assert!(
+            missing.starts_with(
+                "cannot use the Docker context \"colima\" in DOCKER_CONTEXT: it does not exist\n"
+            ),
+            "{missing}"
+        );
+        assert!(
+            missing.ends_with("export DOCKER_CONTEXT=default"),
+            "{missing}"
+        );
 
-        let damaged = choose(None, None, DESKTOP_IS_CURRENT, "{").expect_err("damaged").to_string();
-        assert!(damaged.contains("/meta.json: ") && damaged.ends_with("docker context use default"), "{damaged}");
+        let damaged = choose(None, None, DESKTOP_IS_CURRENT, "{")
+            .expect_err("damaged")
+            .to_string();
+        assert!(
+            damaged.contains("/meta.json: ") && damaged.ends_with("docker context use default"),
+            "{damaged}"
+        );
     }
 
     #[test]

@@ -12,7 +12,13 @@ impl DockerEngine {
     ///
     /// # Errors
     /// As [`Runtime::exec`].
-    pub async fn start_exec(&self, name: &str, argv: &[String], env: Vec<String>, tty: bool) -> Result<Exec> {
+    pub async fn start_exec(
+        &self,
+        name: &str,
+        argv: &[String],
+        env: Vec<String>,
+        tty: bool,
+    ) -> Result<Exec> {
         let options = CreateExecOptions {
             attach_stdin: Some(true),
             attach_stdout: Some(true),
@@ -23,9 +29,18 @@ impl DockerEngine {
             ..Default::default()
         };
         let id = self.api.create_exec(name, options).await?.id;
-        let options = StartExecOptions { tty, output_capacity: Some(64 * 1024), ..Default::default() };
-        let StartExecResults::Attached { output, input } = self.api.start_exec(&id, Some(options)).await? else {
-            return Err(failed(Fault::Other, "the engine did not attach to its output".into()));
+        let options = StartExecOptions {
+            tty,
+            output_capacity: Some(64 * 1024),
+            ..Default::default()
+        };
+        let StartExecResults::Attached { output, input } =
+            self.api.start_exec(&id, Some(options)).await?
+        else {
+            return Err(failed(
+                Fault::Other,
+                "the engine did not attach to its output".into(),
+            ));
         };
         let target = name.to_owned();
         let output = output.map(move |piece| match piece {
@@ -33,7 +48,11 @@ impl DockerEngine {
             Ok(piece) => Ok((Pipe::Out, piece.into_bytes())),
             Err(e) => Err(on("follow a command in container", &target)(e)),
         });
-        Ok(Exec { id, input, output: output.boxed() })
+        Ok(Exec {
+            id,
+            input,
+            output: output.boxed(),
+        })
     }
 
     /// Sets the size of a command's terminal.
@@ -41,6 +60,15 @@ impl DockerEngine {
     /// # Errors
     /// The command has ended.
     pub async fn resize(&self, exec: &str, (rows, columns): (u16, u16)) -> Result<()> {
-        Ok(self.api.resize_exec(exec, ResizeExecOptions { height: rows, width: columns }).await?)
+        Ok(self
+            .api
+            .resize_exec(
+                exec,
+                ResizeExecOptions {
+                    height: rows,
+                    width: columns,
+                },
+            )
+            .await?)
     }
 }

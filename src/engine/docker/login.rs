@@ -43,18 +43,31 @@ impl Registry {
     pub(super) fn of_image(image: &str) -> Self {
         let name = match image.split_once('/') {
             Some(("docker.io" | "index.docker.io", _)) => DOCKER_HUB,
-            Some((host, _)) if host == "localhost" || host.contains(['.', ':']) || host.contains(char::is_uppercase) => host,
+            Some((host, _))
+                if host == "localhost"
+                    || host.contains(['.', ':'])
+                    || host.contains(char::is_uppercase) =>
+            {
+                host
+            }
             _ => DOCKER_HUB,
         };
         Self(name.to_owned())
     }
 
     pub(super) fn login_command(&self) -> String {
-        if self.0 == DOCKER_HUB { "docker login".to_owned() } else { format!("docker login {}", self.0) }
+        if self.0 == DOCKER_HUB {
+            "docker login".to_owned()
+        } else {
+            format!("docker login {}", self.0)
+        }
     }
 
     /// `None` if the user is not logged in.
-    pub(super) async fn credentials(&self, config_dir: &Path) -> Result<Option<DockerCredentials>, LoginError> {
+    pub(super) async fn credentials(
+        &self,
+        config_dir: &Path,
+    ) -> Result<Option<DockerCredentials>, LoginError> {
         let config = config_dir.join("config.json");
         let (sender, receiver) = oneshot::channel();
 
@@ -78,27 +91,44 @@ impl Registry {
         match docker_credential::get_credential_from_reader(BufReader::new(file), &self.0) {
             Ok(credential) => Ok(Some(self.to_request(credential))),
             Err(CredentialRetrievalError::NoCredentialConfigured) => Ok(None),
-            Err(CredentialRetrievalError::HelperFailure { stdout, .. }) if stdout.contains(HELPER_HAS_NOTHING) => Ok(None),
-            Err(CredentialRetrievalError::HelperCommunicationError) => Err(LoginError::HelperMissing(config)),
-            Err(CredentialRetrievalError::HelperFailure { .. } | CredentialRetrievalError::MalformedHelperResponse) => {
-                Err(LoginError::HelperFailed(config))
+            Err(CredentialRetrievalError::HelperFailure { stdout, .. })
+                if stdout.contains(HELPER_HAS_NOTHING) =>
+            {
+                Ok(None)
             }
+            Err(CredentialRetrievalError::HelperCommunicationError) => {
+                Err(LoginError::HelperMissing(config))
+            }
+            Err(
+                CredentialRetrievalError::HelperFailure { .. }
+                | CredentialRetrievalError::MalformedHelperResponse,
+            ) => Err(LoginError::HelperFailed(config)),
             Err(_) => Err(LoginError::Config(config)),
         }
     }
 
     fn to_request(&self, credential: DockerCredential) -> DockerCredentials {
-        let anonymous = DockerCredentials { serveraddress: Some(self.0.clone()), ..DockerCredentials::default() };
+        let anonymous = DockerCredentials {
+            serveraddress: Some(self.0.clone()),
+            ..DockerCredentials::default()
+        };
 
         match credential {
             DockerCredential::IdentityToken(token) => {
                 secret::remember(&token);
-                DockerCredentials { identitytoken: Some(token), ..anonymous }
+                DockerCredentials {
+                    identitytoken: Some(token),
+                    ..anonymous
+                }
             }
             DockerCredential::UsernamePassword(user, password) => {
                 secret::remember(&password);
                 secret::remember(&format!("{user}:{password}"));
-                DockerCredentials { username: Some(user), password: Some(password), ..anonymous }
+                DockerCredentials {
+                    username: Some(user),
+                    password: Some(password),
+                    ..anonymous
+                }
             }
         }
     }

@@ -35,7 +35,11 @@ type OnProgress<'a> = dyn FnMut(Pulling) + Send + 'a;
 
 impl DockerEngine {
     /// Neither an expired login nor a broken credential helper keeps a public image from being pulled.
-    pub(super) async fn pull_with_login(&self, name: &str, on_progress: &mut OnProgress<'_>) -> Result<()> {
+    pub(super) async fn pull_with_login(
+        &self,
+        name: &str,
+        on_progress: &mut OnProgress<'_>,
+    ) -> Result<()> {
         let registry = Registry::of_image(name);
         let credentials = match &self.config_dir {
             Some(dir) => registry.credentials(dir).await,
@@ -43,8 +47,11 @@ impl DockerEngine {
         };
 
         let login_problem = match credentials {
-            Ok(Some(credentials)) => match self.pull_as(name, Some(credentials), on_progress).await {
-                Err(error) if is_refusal(&error) => format!("with your login: {}", mask(&error.said)),
+            Ok(Some(credentials)) => match self.pull_as(name, Some(credentials), on_progress).await
+            {
+                Err(error) if is_refusal(&error) => {
+                    format!("with your login: {}", mask(&error.said))
+                }
                 result => return result,
             },
             Ok(None) => "you are not logged in".to_owned(),
@@ -53,15 +60,27 @@ impl DockerEngine {
 
         match self.pull_as(name, None, on_progress).await {
             Err(error) if is_refusal(&error) => {
-                let message = format!("{} ({login_problem}; to log in: {})", error.said, registry.login_command());
+                let message = format!(
+                    "{} ({login_problem}; to log in: {})",
+                    error.said,
+                    registry.login_command()
+                );
                 Err(failed(Fault::NotFound, message))
             }
             result => result,
         }
     }
 
-    async fn pull_as(&self, name: &str, credentials: Option<DockerCredentials>, on_progress: &mut OnProgress<'_>) -> Result<()> {
-        let options = CreateImageOptions { from_image: Some(with_tag(name)), ..Default::default() };
+    async fn pull_as(
+        &self,
+        name: &str,
+        credentials: Option<DockerCredentials>,
+        on_progress: &mut OnProgress<'_>,
+    ) -> Result<()> {
+        let options = CreateImageOptions {
+            from_image: Some(with_tag(name)),
+            ..Default::default()
+        };
         let mut messages = self.api.create_image(Some(options), None, credentials);
         let mut layers = Layers::new();
 
@@ -73,7 +92,9 @@ impl DockerEngine {
                     return Err(failed(Fault::Late, format!("no data for {}", human(extended(IDLE_TIMEOUT)))));
                 }
             };
-            let Some(message) = message else { return Ok(()) };
+            let Some(message) = message else {
+                return Ok(());
+            };
 
             layers.update_status(&message);
             if let Some(progress) = layers.update_bytes(message) {
@@ -94,19 +115,38 @@ struct Layers {
 
 impl Layers {
     fn new() -> Self {
-        Self { statuses: BTreeMap::new(), bytes: BTreeMap::new(), last_change: Instant::now() }
+        Self {
+            statuses: BTreeMap::new(),
+            bytes: BTreeMap::new(),
+            last_change: Instant::now(),
+        }
     }
 
     /// Does the pull need data from the registry? Unpacking can be silent for minutes.
     fn wait_for_registry(&self) -> bool {
-        let statuses: Vec<&str> = self.statuses.values().filter_map(|(status, _)| status.as_deref()).collect();
-        let has_no_layers_yet = statuses.iter().all(|status| status.starts_with("Pulling from"));
+        let statuses: Vec<&str> = self
+            .statuses
+            .values()
+            .filter_map(|(status, _)| status.as_deref())
+            .collect();
+        let has_no_layers_yet = statuses
+            .iter()
+            .all(|status| status.starts_with("Pulling from"));
 
-        has_no_layers_yet || statuses.iter().any(|status| ["Pulling fs layer", "Downloading"].contains(status))
+        has_no_layers_yet
+            || statuses
+                .iter()
+                .any(|status| ["Pulling fs layer", "Downloading"].contains(status))
     }
 
     fn update_status(&mut self, message: &CreateImageInfo) {
-        let status = (message.status.clone(), message.progress_detail.as_ref().and_then(|detail| detail.current));
+        let status = (
+            message.status.clone(),
+            message
+                .progress_detail
+                .as_ref()
+                .and_then(|detail| detail.current),
+        );
         if self.statuses.insert(message.id.clone(), status.clone()) != Some(status) {
             self.last_change = Instant::now();
         }
@@ -115,7 +155,10 @@ impl Layers {
     /// Returns the sum over all layers that have had the message's status; `None` if the message has no numbers.
     fn update_bytes(&mut self, message: CreateImageInfo) -> Option<Pulling> {
         let (doing, layer, detail) = (message.status?, message.id?, message.progress_detail?);
-        let bytes = (u64::try_from(detail.current?).ok()?, u64::try_from(detail.total?).ok()?);
+        let bytes = (
+            u64::try_from(detail.current?).ok()?,
+            u64::try_from(detail.total?).ok()?,
+        );
 
         let layers = self.bytes.entry(doing.clone()).or_default();
         layers.insert(layer, bytes);
@@ -128,8 +171,15 @@ impl Layers {
 
 /// Without a tag, the engine would pull all tags.
 fn with_tag(name: &str) -> String {
-    let has_tag = name.rsplit('/').next().is_some_and(|last| last.contains([':', '@']));
-    if has_tag { name.to_owned() } else { format!("{name}:latest") }
+    let has_tag = name
+        .rsplit('/')
+        .next()
+        .is_some_and(|last| last.contains([':', '@']));
+    if has_tag {
+        name.to_owned()
+    } else {
+        format!("{name}:latest")
+    }
 }
 
 fn is_refusal(error: &RuntimeError) -> bool {

@@ -56,14 +56,23 @@ pub struct Built {
 ///
 /// # Errors
 /// Any [`ImageError`]; it lists what could not be removed.
-pub async fn build(plan: &ImagePlan, runtime: &dyn Runtime, cache: &Path, stop: &Stop, say: &Say<'_>) -> Result<Built, ImageError> {
+pub async fn build(
+    plan: &ImagePlan,
+    runtime: &dyn Runtime,
+    cache: &Path,
+    stop: &Stop,
+    say: &Say<'_>,
+) -> Result<Built, ImageError> {
     let image = (NODE, plan.tag.as_str(), plan.digest.as_str());
     if let Some(built) = existing(runtime, image).await? {
         return Ok(built);
     }
     let cache = Cache::open(&cache.join("image"))?;
     engine::sweep(runtime).await?;
-    let mut need = Need { bytes: NODE_BYTES, ..Need::default() };
+    let mut need = Need {
+        bytes: NODE_BYTES,
+        ..Need::default()
+    };
     for stage in plan.stages.iter().filter(|stage| is_missing(stage, &cache)) {
         need.bytes += match stage.name {
             "rootfs" => ROOTFS_BYTES,
@@ -75,32 +84,81 @@ pub async fn build(plan: &ImagePlan, runtime: &dyn Runtime, cache: &Path, stop: 
     }
     host::check(need, &cache.root, plan.mirror.as_deref())?;
     let parts = parts(plan, &cache, stop, say).await?;
-    let job = Job { plan, runtime, stop };
-    put_together(image, NODE, runtime, &cache, stop, say, async |dir, litter| node::make(&job, &parts, dir, litter).await).await
+    let job = Job {
+        plan,
+        runtime,
+        stop,
+    };
+    put_together(
+        image,
+        NODE,
+        runtime,
+        &cache,
+        stop,
+        say,
+        async |dir, litter| node::make(&job, &parts, dir, litter).await,
+    )
+    .await
 }
 
 /// Builds the etcd image of a plan, unless the engine already has it. The binaries are a stage that is shared with node images.
 ///
 /// # Errors
 /// Any [`ImageError`]; it lists what could not be removed.
-pub async fn build_etcd(plan: &EtcdPlan, runtime: &dyn Runtime, cache: &Path, stop: &Stop, say: &Say<'_>) -> Result<Built, ImageError> {
-    let (image, stage) = ((ETCD_ALONE, plan.tag.as_str(), plan.digest.as_str()), &plan.stage);
+pub async fn build_etcd(
+    plan: &EtcdPlan,
+    runtime: &dyn Runtime,
+    cache: &Path,
+    stop: &Stop,
+    say: &Say<'_>,
+) -> Result<Built, ImageError> {
+    let (image, stage) = (
+        (ETCD_ALONE, plan.tag.as_str(), plan.digest.as_str()),
+        &plan.stage,
+    );
     if let Some(built) = existing(runtime, image).await? {
         return Ok(built);
     }
     let cache = Cache::open(&cache.join("image"))?;
     let go = stage.recipe != Recipe::Debian && is_missing(stage, &cache);
-    host::check(Need { go, bytes: ETCD_BYTES + if go { TOOL_BYTES } else { 0 }, ..Need::default() }, &cache.root, None)?;
+    host::check(
+        Need {
+            go,
+            bytes: ETCD_BYTES + if go { TOOL_BYTES } else { 0 },
+            ..Need::default()
+        },
+        &cache.root,
+        None,
+    )?;
     let programs = programs(stage, &cache, stop, say).await?;
-    put_together(image, "etcd image", runtime, &cache, stop, say, async |dir, _| etcd::make(plan, runtime, programs, dir, stop).await).await
+    put_together(
+        image,
+        "etcd image",
+        runtime,
+        &cache,
+        stop,
+        say,
+        async |dir, _| etcd::make(plan, runtime, programs, dir, stop).await,
+    )
+    .await
 }
 
 /// Compiles a version of Kubernetes, which stays in the cache for its node image, and asks its kubeadm which etcd it installs.
-pub(super) async fn kubeadms_etcd(kubernetes: &str, cache: &Path, stop: &Stop, say: &Say<'_>) -> Result<Option<Version>, ImageError> {
-    let (version, stage) = version_and_stage(Component::Kubernetes, &Source::Go(kubernetes.to_owned()))?;
+pub(super) async fn kubeadms_etcd(
+    kubernetes: &str,
+    cache: &Path,
+    stop: &Stop,
+    say: &Say<'_>,
+) -> Result<Option<Version>, ImageError> {
+    let (version, stage) =
+        version_and_stage(Component::Kubernetes, &Source::Go(kubernetes.to_owned()))?;
     let cache = Cache::open(&cache.join("image"))?;
     // the node image needs root, which is better said before the compiler has run for minutes
-    let need = Need { go: is_missing(&stage, &cache), rootfs: true, bytes: KUBERNETES_BYTES };
+    let need = Need {
+        go: is_missing(&stage, &cache),
+        rootfs: true,
+        bytes: KUBERNETES_BYTES,
+    };
     host::check(need, &cache.root, host::mirror().as_deref())?;
 
     let programs = programs(&stage, &cache, stop, say).await?;
@@ -108,10 +166,17 @@ pub(super) async fn kubeadms_etcd(kubernetes: &str, cache: &Path, stop: &Stop, s
 }
 
 /// Builds all stages. The root file system and the programs are built in parallel: one waits for the network, the other for the CPU.
-async fn parts(plan: &ImagePlan, cache: &Cache, stop: &Stop, say: &Say<'_>) -> Result<Parts, ImageError> {
+async fn parts(
+    plan: &ImagePlan,
+    cache: &Cache,
+    stop: &Stop,
+    say: &Say<'_>,
+) -> Result<Parts, ImageError> {
     let mut stages = plan.stages.clone();
     for stage in &mut stages {
-        let Recipe::Modules(component, version) = &stage.recipe else { continue };
+        let Recipe::Modules(component, version) = &stage.recipe else {
+            continue;
+        };
         if !is_missing(stage, cache) {
             continue;
         }
@@ -125,16 +190,33 @@ async fn parts(plan: &ImagePlan, cache: &Cache, stop: &Stop, say: &Say<'_>) -> R
     let [rootfs, kubernetes, etcd, coredns, crictl, containerd, pause] = &stages;
     // a failure on one side stops the other
     let part = stop.part();
-    let base = async { folder(rootfs, cache, &part, say).await.inspect_err(|_| part.soft.cancel()) };
+    let base = async {
+        folder(rootfs, cache, &part, say)
+            .await
+            .inspect_err(|_| part.soft.cancel())
+    };
     let tools = async {
         let of = async |stage| programs(stage, cache, &part, say).await;
-        Ok([of(kubernetes).await?, of(etcd).await?, of(coredns).await?, of(crictl).await?, of(containerd).await?, of(pause).await?])
+        Ok([
+            of(kubernetes).await?,
+            of(etcd).await?,
+            of(coredns).await?,
+            of(crictl).await?,
+            of(containerd).await?,
+            of(pause).await?,
+        ])
     };
     let tools = async { tools.await.inspect_err(|_: &ImageError| part.soft.cancel()) };
     match tokio::join!(base, tools) {
-        (Ok(rootfs), Ok([kubernetes, etcd, coredns, crictl, containerd, pause])) => {
-            Ok(Parts { rootfs, kubernetes, etcd, coredns, crictl, containerd, pause })
-        }
+        (Ok(rootfs), Ok([kubernetes, etcd, coredns, crictl, containerd, pause])) => Ok(Parts {
+            rootfs,
+            kubernetes,
+            etcd,
+            coredns,
+            crictl,
+            containerd,
+            pause,
+        }),
         (Err(error), Ok(_)) | (Ok(_), Err(error)) => Err(error),
         // report the first failure, not the stop that it caused on the other side
         (Err(a), Err(b)) => Err(if a.is_stop() { b } else { a }),
@@ -147,7 +229,12 @@ fn is_missing(stage: &Stage, cache: &Cache) -> bool {
 }
 
 /// The folder of a stage, which is built if it does not exist.
-async fn folder(stage: &Stage, cache: &Cache, stop: &Stop, say: &Say<'_>) -> Result<PathBuf, ImageError> {
+async fn folder(
+    stage: &Stage,
+    cache: &Cache,
+    stop: &Stop,
+    say: &Say<'_>,
+) -> Result<PathBuf, ImageError> {
     let build = async |dir: PathBuf| match &stage.recipe {
         Recipe::Rootfs(mirror) => rootfs::make(mirror, &dir, stop).await,
         Recipe::Modules(component, version) => golang::make(*component, version, &dir, stop).await,
@@ -159,7 +246,12 @@ async fn folder(stage: &Stage, cache: &Cache, stop: &Stop, say: &Say<'_>) -> Res
 }
 
 /// The folder with a stage's programs, which are built if they do not exist.
-async fn programs(stage: &Stage, cache: &Cache, stop: &Stop, say: &Say<'_>) -> Result<PathBuf, ImageError> {
+async fn programs(
+    stage: &Stage,
+    cache: &Cache,
+    stop: &Stop,
+    say: &Say<'_>,
+) -> Result<PathBuf, ImageError> {
     match &stage.taken {
         Some(taken) => Ok(taken.clone()),
         None => Ok(folder(stage, cache, stop, say).await?.join("bin")),
@@ -170,10 +262,24 @@ async fn programs(stage: &Stage, cache: &Cache, stop: &Stop, say: &Say<'_>) -> R
 type Wanted<'a> = (&'static str, &'a str, &'a str);
 
 /// The image, if the engine already has it.
-async fn existing(runtime: &dyn Runtime, (kind, name, digest): Wanted<'_>) -> Result<Option<Built>, ImageError> {
-    let images = find::all(runtime, &[format!("{IMAGE}={kind}"), format!("{PLAN}={digest}")]).await?;
-    let found = images.iter().flat_map(|image| &image.tags).find(|tag| *tag == name);
-    Ok(found.map(|name| Built { name: name.clone(), reused: true, left: Vec::new() }))
+async fn existing(
+    runtime: &dyn Runtime,
+    (kind, name, digest): Wanted<'_>,
+) -> Result<Option<Built>, ImageError> {
+    let images = find::all(
+        runtime,
+        &[format!("{IMAGE}={kind}"), format!("{PLAN}={digest}")],
+    )
+    .await?;
+    let found = images
+        .iter()
+        .flat_map(|image| &image.tags)
+        .find(|tag| *tag == name);
+    Ok(found.map(|name| Built {
+        name: name.clone(),
+        reused: true,
+        left: Vec::new(),
+    }))
 }
 
 /// Makes an image, unless another build has made it meanwhile. `make` gets a folder for its files.
@@ -211,7 +317,11 @@ async fn put_together(
     {
         let _ = runtime.remove_image(&old.id).await;
     }
-    Ok(Built { name: name.to_owned(), reused: false, left })
+    Ok(Built {
+        name: name.to_owned(),
+        reused: false,
+        left,
+    })
 }
 
 /// The cache folder: finished stages on disk, by the digest of their inputs.
@@ -228,14 +338,18 @@ impl Cache {
     pub(crate) fn open(root: &Path) -> Result<Self, ImageError> {
         std::fs::create_dir_all(root.join("locks")).on("make the cache folder", root)?;
         for name in entries(root).on("list the cache folder", root)? {
-            let Some(id) = name.strip_suffix(UNFINISHED) else { continue };
+            let Some(id) = name.strip_suffix(UNFINISHED) else {
+                continue;
+            };
             let lock = root.join("locks").join(id);
             let file = File::create(&lock).on("take the lock", &lock)?;
             if file.try_lock().is_ok() {
                 remove(&root.join(&name))?;
             }
         }
-        Ok(Self { root: root.to_owned() })
+        Ok(Self {
+            root: root.to_owned(),
+        })
     }
 
     fn id(name: &str, key: &str) -> String {
@@ -267,16 +381,30 @@ impl Cache {
         let held = self.lock(name, key, stop, say).await?;
         let dir = self.fresh(name, key, &held)?;
         let made = work(&dir).await;
-        let left = remove(&dir).err().map(|_| dir.display().to_string()).into_iter().collect();
+        let left = remove(&dir)
+            .err()
+            .map(|_| dir.display().to_string())
+            .into_iter()
+            .collect();
         with_left(made, left)
     }
 
     /// Waits until no other build works on this stage. The lock ends when the file is dropped.
-    pub(crate) async fn lock(&self, name: &'static str, key: &str, stop: &Stop, say: &Say<'_>) -> Result<File, ImageError> {
+    pub(crate) async fn lock(
+        &self,
+        name: &'static str,
+        key: &str,
+        stop: &Stop,
+        say: &Say<'_>,
+    ) -> Result<File, ImageError> {
         let path = self.root.join("locks").join(Self::id(name, key));
         let op = "take the lock";
         let file = File::create(&path).on(op, &path)?;
-        let patience = Patience { limit: OTHER_BUILD, every: Duration::from_millis(100), stop: stop.soft.clone() };
+        let patience = Patience {
+            limit: OTHER_BUILD,
+            every: Duration::from_millis(100),
+            stop: stop.soft.clone(),
+        };
         let mut told = false;
         let held = wait(format!("another build of {name}"), &patience, || {
             let look = match file.try_lock() {
@@ -291,7 +419,12 @@ impl Cache {
             };
             std::future::ready(look)
         });
-        held.await.map_err(|source| ImageError::Wait { op: "wait for another build", source })?.on(op, &path)?;
+        held.await
+            .map_err(|source| ImageError::Wait {
+                op: "wait for another build",
+                source,
+            })?
+            .on(op, &path)?;
         Ok(file)
     }
 
@@ -325,7 +458,10 @@ impl Cache {
         if let Err(error) = timed(name, say, work).await {
             return Err(match remove(&path) {
                 Ok(()) => error,
-                Err(_) => ImageError::Left { error: Box::new(error), left: vec![path.display().to_string()] },
+                Err(_) => ImageError::Left {
+                    error: Box::new(error),
+                    left: vec![path.display().to_string()],
+                },
             });
         }
         Ok(done)
@@ -333,11 +469,18 @@ impl Cache {
 }
 
 /// Reports when the work on a stage begins and how long it took.
-async fn timed(stage: &str, say: &Say<'_>, work: impl Future<Output = Result<(), ImageError>>) -> Result<(), ImageError> {
+async fn timed(
+    stage: &str,
+    say: &Say<'_>,
+    work: impl Future<Output = Result<(), ImageError>>,
+) -> Result<(), ImageError> {
     let began = Stamp::now();
     say(&format!("  {stage} …"));
     work.await?;
-    say(&format!("  {stage}: built in {}", human(Stamp::now().since(began))));
+    say(&format!(
+        "  {stage}: built in {}",
+        human(Stamp::now().since(began))
+    ));
     Ok(())
 }
 
@@ -370,11 +513,17 @@ mod tests {
                 std::fs::write(path.join("file"), "whole").on("write", &path)
             }
         };
-        let (a, b) = tokio::join!(cache.stage("x", "0123", &stop, &say, make), cache.stage("x", "0123", &stop, &say, make));
+        let (a, b) = tokio::join!(
+            cache.stage("x", "0123", &stop, &say, make),
+            cache.stage("x", "0123", &stop, &say, make)
+        );
         assert_eq!(a.expect("made"), b.expect("reused"));
         assert_eq!(count.load(Ordering::SeqCst), 1);
         let said = said.into_inner().expect("not poisoned").join("\n");
-        assert!(said.contains("waiting") && said.contains("already built"), "{said}");
+        assert!(
+            said.contains("waiting") && said.contains("already built"),
+            "{said}"
+        );
     }
 
     #[tokio::test]
@@ -382,9 +531,15 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let cache = Cache::open(dir.path()).expect("opened");
         let fails = |_: PathBuf| async { Err(ImageError::Stopped { stage: "x".into() }) };
-        cache.stage("x", "0123", &Stop::new(), &quiet, fails).await.expect_err("it fails");
+        cache
+            .stage("x", "0123", &Stop::new(), &quiet, fails)
+            .await
+            .expect_err("it fails");
         assert!(!dir.path().join("x-0123.tmp").exists() && cache.finished("x", "0123").is_none());
-        cache.stage("x", "0123", &Stop::new(), &quiet, |_| async { Ok(()) }).await.expect("made");
+        cache
+            .stage("x", "0123", &Stop::new(), &quiet, |_| async { Ok(()) })
+            .await
+            .expect("made");
     }
 
     #[test]
@@ -408,6 +563,12 @@ mod tests {
         let stop = Stop::new();
         let _held = cache.lock("x", "0123", &stop, &quiet).await.expect("free");
         stop.soft.cancel();
-        assert!(cache.lock("x", "0123", &stop, &quiet).await.expect_err("stopped").is_stop());
+        assert!(
+            cache
+                .lock("x", "0123", &stop, &quiet)
+                .await
+                .expect_err("stopped")
+                .is_stop()
+        );
     }
 }

@@ -59,10 +59,19 @@ pub(super) struct Sum {
 impl Sum {
     /// Reads the text of `from`: the digest, optionally followed by the file's name.
     pub(super) fn read(kind: Kind, from: &str, text: &str) -> Result<Self, String> {
-        let digest = text.trim_start_matches('\u{feff}').split_whitespace().next().unwrap_or_default().to_ascii_lowercase();
+        let digest = text
+            .trim_start_matches('\u{feff}')
+            .split_whitespace()
+            .next()
+            .unwrap_or_default()
+            .to_ascii_lowercase();
         let length = kind.hash().output_size() * 2;
         if digest.len() == length && digest.bytes().all(|b| b.is_ascii_hexdigit()) {
-            return Ok(Self { kind, digest, from: from.to_owned() });
+            return Ok(Self {
+                kind,
+                digest,
+                from: from.to_owned(),
+            });
         }
         let begin: String = text.trim().chars().take(40).collect();
         Err(format!("{from} holds no {}: {begin:?}", kind.words()))
@@ -74,15 +83,20 @@ impl Sum {
             return Ok(());
         }
         let kind = self.kind.words();
-        Err(format!("the {kind} of {what} is {digest}, and {} says {}", self.from, self.digest))
+        Err(format!(
+            "the {kind} of {what} is {digest}, and {} says {}",
+            self.from, self.digest
+        ))
     }
 }
 
 pub(super) fn hex(hash: Box<dyn DynDigest + Send>) -> String {
-    hash.finalize().iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    hash.finalize()
+        .iter()
+        .fold(String::new(), |mut text, byte| {
+            let _ = write!(text, "{byte:02x}");
+            text
+        })
 }
 
 #[cfg(test)]
@@ -97,18 +111,39 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("kubeadm");
         std::fs::write(&path, "abc").expect("written");
-        let sum = Sum::read(Kind::Sha256, "kubeadm.sha256", &format!("\u{feff}{}  kubeadm\r\n", ABC.to_uppercase())).expect("a sum");
-        sum.check("kubeadm", &Kind::Sha256.of(&path).expect("read")).expect("the same");
+        let sum = Sum::read(
+            Kind::Sha256,
+            "kubeadm.sha256",
+            &format!("\u{feff}{}  kubeadm\r\n", ABC.to_uppercase()),
+        )
+        .expect("a sum");
+        sum.check("kubeadm", &Kind::Sha256.of(&path).expect("read"))
+            .expect("the same");
         std::fs::write(&path, "abd").expect("written");
-        let told = sum.check("kubeadm", &Kind::Sha256.of(&path).expect("read")).expect_err("another");
-        assert!(told.contains("the SHA-256 of kubeadm is a52d") && told.contains(&format!("kubeadm.sha256 says {ABC}")), "{told}");
+        let told = sum
+            .check("kubeadm", &Kind::Sha256.of(&path).expect("read"))
+            .expect_err("another");
+        assert!(
+            told.contains("the SHA-256 of kubeadm is a52d")
+                && told.contains(&format!("kubeadm.sha256 says {ABC}")),
+            "{told}"
+        );
         assert_eq!(Kind::Sha512.of(&path).expect("read").len(), 128);
     }
 
     #[test]
     fn what_is_no_sum_is_told() {
-        for text in ["", "<html>not found</html>", &ABC[1..], &ABC.replace('b', "x")] {
-            assert!(Sum::read(Kind::Sha256, "x", text).is_err_and(|why| why.contains("holds no SHA-256")), "{text}");
+        for text in [
+            "",
+            "<html>not found</html>",
+            &ABC[1..],
+            &ABC.replace('b', "x"),
+        ] {
+            assert!(
+                Sum::read(Kind::Sha256, "x", text)
+                    .is_err_and(|why| why.contains("holds no SHA-256")),
+                "{text}"
+            );
         }
         assert!(Sum::read(Kind::Sha512, "x", ABC).is_err());
     }

@@ -5,9 +5,18 @@ const RECIPE: &str = "1";
 
 /// Systemd units that start with a node, by the target that wants them.
 pub(super) const ENABLED: &[(&str, &str)] = &[
-    ("multi-user.target.wants", "/etc/systemd/system/kubelet.service"),
-    ("multi-user.target.wants", "/etc/systemd/system/pod-network.service"),
-    ("multi-user.target.wants", "/etc/systemd/system/containerd.service"),
+    (
+        "multi-user.target.wants",
+        "/etc/systemd/system/kubelet.service",
+    ),
+    (
+        "multi-user.target.wants",
+        "/etc/systemd/system/pod-network.service",
+    ),
+    (
+        "multi-user.target.wants",
+        "/etc/systemd/system/containerd.service",
+    ),
 ];
 /// Units that are useless in a container: logins, consoles, maintenance, the host's hardware.
 pub(super) const MASKED: &[&str] = &[
@@ -51,7 +60,10 @@ pub(super) const STOP_SIGNAL: &str = "SIGRTMIN+3";
 
 /// Everything in this file that affects the image, for its digest.
 pub(crate) fn inputs() -> String {
-    let enabled: Vec<String> = ENABLED.iter().map(|(target, unit)| format!("{target}/{unit}")).collect();
+    let enabled: Vec<String> = ENABLED
+        .iter()
+        .map(|(target, unit)| format!("{target}/{unit}"))
+        .collect();
     let lists = [&ENTRYPOINT, MASKED, NODE_BINARIES, ETCD_BINARIES].map(|list| list.join(","));
     [RECIPE, STOP_SIGNAL, &enabled.join(","), &lists.join(";")].join(";")
 }

@@ -5,7 +5,9 @@ pub const KUBERNETES: &str = "v1.36.3";
 
 /// Its minor version: `v1.36`.
 pub fn kubernetes_minor() -> &'static str {
-    KUBERNETES.rsplit_once('.').map_or(KUBERNETES, |(minor, _)| minor)
+    KUBERNETES
+        .rsplit_once('.')
+        .map_or(KUBERNETES, |(minor, _)| minor)
 }
 /// etcd.
 pub const ETCD: &str = "3.6.16";
@@ -13,8 +15,14 @@ pub const ETCD: &str = "3.6.16";
 pub const COREDNS: &str = "v1.14.2";
 /// CoreDNS by minor version of Kubernetes: `CoreDNSVersion` in kubeadm's `constants.go` (1.33.13, 1.34.4, 1.35.4, 1.36.3,
 /// 1.37.2, 1.38.0-beta.0).
-pub const COREDNS_FOR: &[(&str, &str)] =
-    &[("1.33", "v1.12.0"), ("1.34", "v1.12.1"), ("1.35", "v1.13.1"), ("1.36", "v1.14.2"), ("1.37", "v1.14.6"), ("1.38", "v1.15.0")];
+pub const COREDNS_FOR: &[(&str, &str)] = &[
+    ("1.33", "v1.12.0"),
+    ("1.34", "v1.12.1"),
+    ("1.35", "v1.13.1"),
+    ("1.36", "v1.14.2"),
+    ("1.37", "v1.14.6"),
+    ("1.38", "v1.15.0"),
+];
 /// crictl.
 pub const CRICTL: &str = "v1.37.0";
 /// containerd: the line that is supported until 2028.

@@ -41,26 +41,50 @@ pub(super) async fn node_image(
 ) -> Result<(), ImageError> {
     let build = Build::new(runtime, stop)?;
     let context = node_context(recipe).on("read the files for", Path::new(name))?;
-    build.run(name, &node_dockerfile(recipe, &build.label()), context, say).await
+    build
+        .run(name, &node_dockerfile(recipe, &build.label()), context, say)
+        .await
 }
 
 fn node_context(recipe: &NodeRecipe<'_>) -> io::Result<Archive> {
-    let request = VariantRequest { additional: true, ..VariantRequest::default() };
-    let mut context = recipe.release.unwrap_or(&Sources::default()).context(&request)?;
-    context.file("/work/etcd-version", 0o644, recipe.etcd.to_string().as_bytes())?;
+    let request = VariantRequest {
+        additional: true,
+        ..VariantRequest::default()
+    };
+    let mut context = recipe
+        .release
+        .unwrap_or(&Sources::default())
+        .context(&request)?;
+    context.file(
+        "/work/etcd-version",
+        0o644,
+        recipe.etcd.to_string().as_bytes(),
+    )?;
     Ok(context)
 }
 
 fn node_dockerfile(recipe: &NodeRecipe<'_>, build_label: &str) -> String {
     let mut lines = Vec::new();
-    lines.extend(recipe.etcd_image.map(|image| format!("FROM {} AS etcd", reference(image))));
+    lines.extend(
+        recipe
+            .etcd_image
+            .map(|image| format!("FROM {} AS etcd", reference(image))),
+    );
 
     lines.push(format!("FROM {} AS files", reference(recipe.base)));
-    lines.push(format!(r#"LABEL {build_label} {KUBERNETES}="{}" {ETCD}="{}""#, recipe.kubernetes.tagged(), recipe.etcd));
+    lines.push(format!(
+        r#"LABEL {build_label} {KUBERNETES}="{}" {ETCD}="{}""#,
+        recipe.kubernetes.tagged(),
+        recipe.etcd
+    ));
     lines.extend(recipe.release.map(|_| "COPY files /".to_owned()));
 
     lines.push(format!("FROM files AS work\nCOPY work {WORK}"));
-    lines.extend(recipe.etcd_image.map(|_| format!("COPY --from=etcd / {WORK}/etcd")));
+    lines.extend(
+        recipe
+            .etcd_image
+            .map(|_| format!("COPY --from=etcd / {WORK}/etcd")),
+    );
     lines.push(format!("RUN {WORK}/run new"));
 
     lines.push(format!("FROM files\nCOPY --from=work {WORK}/new /\n"));
@@ -79,9 +103,15 @@ pub(super) async fn etcd_image(
     let build = Build::new(runtime, stop)?;
     let label = build.label();
     let (first_stage, programs) = match source {
-        EtcdSource::Published(image) => (format!("FROM {} AS source", reference(image)), "/usr/local/bin".to_owned()),
+        EtcdSource::Published(image) => (
+            format!("FROM {} AS source", reference(image)),
+            "/usr/local/bin".to_owned(),
+        ),
         EtcdSource::NodeImage(image) => (
-            format!("FROM {} AS source\nLABEL {label}\nCOPY work {WORK}\nRUN {WORK}/run take_etcd {version}", reference(image)),
+            format!(
+                "FROM {} AS source\nLABEL {label}\nCOPY work {WORK}\nRUN {WORK}/run take_etcd {version}",
+                reference(image)
+            ),
             format!("{WORK}/out"),
         ),
     };
@@ -91,7 +121,14 @@ pub(super) async fn etcd_image(
          ENTRYPOINT [\"/usr/local/bin/etcd\"]\n"
     );
 
-    build.run(name, &dockerfile, etcd_context().on("pack the build context of", Path::new(name))?, say).await
+    build
+        .run(
+            name,
+            &dockerfile,
+            etcd_context().on("pack the build context of", Path::new(name))?,
+            say,
+        )
+        .await
 }
 
 fn etcd_context() -> io::Result<Archive> {

@@ -27,8 +27,21 @@ pub(crate) struct Wanted {
 /// Kubernetes in a flat folder, such as `_output/bin` after `make`.
 pub(crate) const KUBERNETES: Wanted = Wanted {
     what: "Kubernetes",
-    needed: &["kube-apiserver", "kube-controller-manager", "kube-proxy", "kube-scheduler", "kubeadm", "kubectl", "kubelet"],
-    alone: &["kube-apiserver", "kube-controller-manager", "kube-proxy", "kube-scheduler"],
+    needed: &[
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kube-proxy",
+        "kube-scheduler",
+        "kubeadm",
+        "kubectl",
+        "kubelet",
+    ],
+    alone: &[
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kube-proxy",
+        "kube-scheduler",
+    ],
     welcome: &[],
     versions: &[
         ("kubeadm", &["version", "-o", "short"]),
@@ -65,27 +78,56 @@ pub(crate) fn look(wanted: &Wanted, path: &Path) -> Result<Found, ImageError> {
     let mut problems = Vec::new();
     let unusable = |problems: &[String]| {
         let list = problems.join("\n  - ");
-        ImageError::Other(format!("{} cannot be a source of {}:\n  - {list}", path.display(), wanted.what))
+        ImageError::Other(format!(
+            "{} cannot be a source of {}:\n  - {list}",
+            path.display(),
+            wanted.what
+        ))
     };
     let path = match path.canonicalize() {
         Ok(path) if path.is_dir() => path,
-        Ok(_) => return Err(unusable(&["it is a file; name the folder that holds the binaries".into()])),
+        Ok(_) => {
+            return Err(unusable(&[
+                "it is a file; name the folder that holds the binaries".into(),
+            ]));
+        }
         Err(e) => return Err(unusable(&[e.to_string()])),
     };
-    let missing: Vec<&str> = wanted.needed.iter().filter(|name| !path.join(name).exists()).copied().collect();
+    let missing: Vec<&str> = wanted
+        .needed
+        .iter()
+        .filter(|name| !path.join(name).exists())
+        .copied()
+        .collect();
     if !missing.is_empty() {
         problems.push(format!("missing: {}", missing.join(", ")));
-        if wanted.alone.iter().any(|name| path.join(format!("{name}.tar")).exists()) {
+        if wanted
+            .alone
+            .iter()
+            .any(|name| path.join(format!("{name}.tar")).exists())
+        {
             problems.push("it has component images (*.tar): the release layout is not read; put the plain binaries there".into());
         }
     }
-    let there = || wanted.needed.iter().chain(wanted.welcome).filter(|name| path.join(name).exists());
+    let there = || {
+        wanted
+            .needed
+            .iter()
+            .chain(wanted.welcome)
+            .filter(|name| path.join(name).exists())
+    };
     for name in there() {
         let file = path.join(name);
         match Elf::read(&file) {
-            _ if !host::executable(&file) => problems.push(format!("{name} cannot be run: chmod +x {}", file.display())),
+            _ if !host::executable(&file) => {
+                problems.push(format!("{name} cannot be run: chmod +x {}", file.display()))
+            }
             Err(why) => problems.push(format!("{name} is not a Linux program: {why}")),
-            Ok(elf) if elf.arch != host::arch() => problems.push(format!("{name} is for {}, this machine is {}", elf.arch, host::arch())),
+            Ok(elf) if elf.arch != host::arch() => problems.push(format!(
+                "{name} is for {}, this machine is {}",
+                elf.arch,
+                host::arch()
+            )),
             Ok(elf) if elf.dynamic && wanted.alone.contains(name) => {
                 problems.push(format!("{name} needs shared libraries, which its image does not have: build it with CGO_ENABLED=0"));
             }
@@ -103,23 +145,42 @@ pub(crate) fn look(wanted: &Wanted, path: &Path) -> Result<Found, ImageError> {
         }
     }
     if said.iter().any(|(_, version)| *version != said[0].1) {
-        let all: Vec<String> = said.iter().map(|(name, version)| format!("{name} {version}")).collect();
-        problems.push(format!("its binaries are of different versions: {}", all.join(", ")));
+        let all: Vec<String> = said
+            .iter()
+            .map(|(name, version)| format!("{name} {version}"))
+            .collect();
+        problems.push(format!(
+            "its binaries are of different versions: {}",
+            all.join(", ")
+        ));
     }
     if !problems.is_empty() {
         return Err(unusable(&problems));
     }
     let version = Version::parse(wanted.what, &said[0].1, "v1.36.3")?;
     let digests = there()
-        .map(|name| Ok(((*name).to_owned(), Kind::Sha256.of(&path.join(name)).on("read", &path)?)))
+        .map(|name| {
+            Ok((
+                (*name).to_owned(),
+                Kind::Sha256.of(&path.join(name)).on("read", &path)?,
+            ))
+        })
         .collect::<Result<_, ImageError>>()?;
-    Ok(Found { path, version, digests })
+    Ok(Found {
+        path,
+        version,
+        digests,
+    })
 }
 
 /// The first word in a program's output that is a version.
 fn version_of(program: &Path, args: &[&str]) -> Result<String, String> {
-    let out = Command::new(program).args(args).output().map_err(|e| e.to_string())?;
-    let text = String::from_utf8_lossy(&out.stdout).into_owned() + &String::from_utf8_lossy(&out.stderr);
+    let out = Command::new(program)
+        .args(args)
+        .output()
+        .map_err(|e| e.to_string())?;
+    let text =
+        String::from_utf8_lossy(&out.stdout).into_owned() + &String::from_utf8_lossy(&out.stderr);
     text.split_whitespace()
         .find_map(|word| Version::parse("version", word, "v1.36.3").ok())
         .map(|v| v.tagged())
@@ -137,7 +198,9 @@ impl Elf {
     fn read(path: &Path) -> Result<Self, String> {
         let mut head = Vec::new();
         let file = std::fs::File::open(path).map_err(|e| e.to_string())?;
-        file.take(4096).read_to_end(&mut head).map_err(|e| e.to_string())?;
+        file.take(4096)
+            .read_to_end(&mut head)
+            .map_err(|e| e.to_string())?;
         Self::parse(&head).ok_or_else(|| "no 64-bit little-endian ELF header".into())
     }
 
@@ -158,8 +221,12 @@ impl Elf {
         };
         let table = usize::try_from(u64::from_le_bytes(head.get(32..40)?.try_into().ok()?)).ok()?;
         let (size, count) = (usize::from(short(54)?), usize::from(short(56)?));
-        let dynamic =
-            (0..count).any(|i| table.checked_add(i * size).and_then(|at| head.get(at..at.checked_add(4)?)) == Some(&INTERPRETER[..]));
+        let dynamic = (0..count).any(|i| {
+            table
+                .checked_add(i * size)
+                .and_then(|at| head.get(at..at.checked_add(4)?))
+                == Some(&INTERPRETER[..])
+        });
         Some(Self { arch, dynamic })
     }
 }
@@ -191,7 +258,9 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         script(dir.path(), "kubeadm", "#!/bin/sh\n");
         std::fs::write(dir.path().join("kube-proxy.tar"), "").expect("written");
-        let error = look(&KUBERNETES, dir.path()).expect_err("it lacks most").to_string();
+        let error = look(&KUBERNETES, dir.path())
+            .expect_err("it lacks most")
+            .to_string();
         for part in [
             "missing: kube-apiserver, kube-controller-manager, kube-proxy, kube-scheduler, kubectl, kubelet",
             "release layout is not read",
@@ -199,14 +268,32 @@ mod tests {
         ] {
             assert!(error.contains(part), "{error}");
         }
-        let error = look(&KUBERNETES, &dir.path().join("nowhere")).expect_err("no folder").to_string();
-        assert!(error.contains("nowhere cannot be a source of Kubernetes") && error.contains("No such file"), "{error}");
+        let error = look(&KUBERNETES, &dir.path().join("nowhere"))
+            .expect_err("no folder")
+            .to_string();
+        assert!(
+            error.contains("nowhere cannot be a source of Kubernetes")
+                && error.contains("No such file"),
+            "{error}"
+        );
     }
 
     #[test]
     fn the_header_tells_architecture_and_linking() {
-        assert_eq!(Elf::parse(&elf(62, false)), Some(Elf { arch: "amd64", dynamic: false }));
-        assert_eq!(Elf::parse(&elf(183, true)), Some(Elf { arch: "arm64", dynamic: true }));
+        assert_eq!(
+            Elf::parse(&elf(62, false)),
+            Some(Elf {
+                arch: "amd64",
+                dynamic: false
+            })
+        );
+        assert_eq!(
+            Elf::parse(&elf(183, true)),
+            Some(Elf {
+                arch: "arm64",
+                dynamic: true
+            })
+        );
         assert_eq!(Elf::parse(b"#!/bin/sh\n"), None);
         assert_eq!(Elf::parse(&elf(62, false)[..20]), None);
     }
@@ -216,10 +303,17 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let other = if host::arch() == "amd64" { 183 } else { 62 };
         std::fs::write(dir.path().join("etcd"), elf(other, false)).expect("written");
-        std::fs::set_permissions(dir.path().join("etcd"), std::fs::Permissions::from_mode(0o755)).expect("set");
+        std::fs::set_permissions(
+            dir.path().join("etcd"),
+            std::fs::Permissions::from_mode(0o755),
+        )
+        .expect("set");
         std::fs::write(dir.path().join("etcdctl"), elf(62, false)).expect("written");
         let error = look(&ETCD, dir.path()).expect_err("wrong").to_string();
-        assert!(error.contains("etcd is for a") && error.contains("chmod +x"), "{error}");
+        assert!(
+            error.contains("etcd is for a") && error.contains("chmod +x"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -227,10 +321,17 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         for (text, want) in [
             ("Kubernetes v1.36.3", "v1.36.3"),
-            ("etcd Version: 3.6.16\nGit SHA: x\nGo Version: go1.26.8", "v3.6.16"),
+            (
+                "etcd Version: 3.6.16\nGit SHA: x\nGo Version: go1.26.8",
+                "v3.6.16",
+            ),
             ("v1.38.0-alpha.0+ab", "v1.38.0-alpha.0+ab"),
         ] {
-            script(dir.path(), "p", &format!("#!/bin/sh\ncat <<'X'\n{text}\nX\n"));
+            script(
+                dir.path(),
+                "p",
+                &format!("#!/bin/sh\ncat <<'X'\n{text}\nX\n"),
+            );
             assert_eq!(version_of(&dir.path().join("p"), &[]).as_deref(), Ok(want));
         }
     }

@@ -29,7 +29,14 @@ pub(super) type Say<'a> = dyn Fn(&str) + Send + Sync + 'a;
 
 /// The labels of temporary objects of this process.
 pub(crate) fn labels() -> Labels {
-    label::with_role(label::common(&format!("build-{}", std::process::id()), "", Lifetime::Process), BUILD)
+    label::with_role(
+        label::common(
+            &format!("build-{}", std::process::id()),
+            "",
+            Lifetime::Process,
+        ),
+        BUILD,
+    )
 }
 
 /// Removes what builds of ended processes left behind.
@@ -37,7 +44,8 @@ pub(crate) async fn sweep(runtime: &dyn Runtime) -> Result<(), ImageError> {
     let role = [format!("{ROLE}={BUILD}")];
     let swept = async {
         let containers = runtime.containers(&role).await?;
-        let ownerless = |labels: &Labels| owner_liveness(labels, &containers) == Some(Liveness::Ended);
+        let ownerless =
+            |labels: &Labels| owner_liveness(labels, &containers) == Some(Liveness::Ended);
         for container in &containers {
             if ownerless(&container.labels) {
                 runtime.remove(&container.name).await?;
@@ -50,7 +58,11 @@ pub(crate) async fn sweep(runtime: &dyn Runtime) -> Result<(), ImageError> {
         }
         for image in runtime.images(&role).await? {
             if ownerless(&image.labels) {
-                for name in if image.tags.is_empty() { vec![image.id] } else { image.tags } {
+                for name in if image.tags.is_empty() {
+                    vec![image.id]
+                } else {
+                    image.tags
+                } {
                     runtime.remove_image(&name).await?;
                 }
             }
@@ -88,11 +100,17 @@ impl Leftovers {
 }
 
 /// Adds what could not be removed to the error, if there is one.
-pub(crate) fn with_left<T>(result: Result<T, ImageError>, left: Vec<String>) -> Result<(T, Vec<String>), ImageError> {
+pub(crate) fn with_left<T>(
+    result: Result<T, ImageError>,
+    left: Vec<String>,
+) -> Result<(T, Vec<String>), ImageError> {
     match result {
         Ok(value) => Ok((value, left)),
         Err(error) if left.is_empty() => Err(error),
-        Err(error) => Err(ImageError::Left { error: Box::new(error), left }),
+        Err(error) => Err(ImageError::Left {
+            error: Box::new(error),
+            left,
+        }),
     }
 }
 
@@ -105,7 +123,8 @@ pub(crate) async fn load(
 ) -> Result<(), ImageError> {
     let path = dir.join("image.tar");
     let (to, tag) = (path.clone(), name.to_owned());
-    blocking(move || write_archive(&to, &tag, &config, &layers).on("write the image archive", &to)).await?;
+    blocking(move || write_archive(&to, &tag, &config, &layers).on("write the image archive", &to))
+        .await?;
     let op = "load the image into the engine";
     stop_before(op, stop)?;
     runtime.load(&path).await.doing(op)?;
@@ -114,11 +133,21 @@ pub(crate) async fn load(
 
 /// Returns an error if a stop was requested.
 pub(crate) fn stop_before(stage: &str, stop: &Stop) -> Result<(), ImageError> {
-    if stop.soft.is_cancelled() { Err(ImageError::Stopped { stage: stage.to_owned() }) } else { Ok(()) }
+    if stop.soft.is_cancelled() {
+        Err(ImageError::Stopped {
+            stage: stage.to_owned(),
+        })
+    } else {
+        Ok(())
+    }
 }
 
 /// Runs a command in a container to its end; returns its exit code and output.
-pub(crate) async fn exec(runtime: &dyn Runtime, container: &str, argv: &[&str]) -> Result<(i64, String), RuntimeError> {
+pub(crate) async fn exec(
+    runtime: &dyn Runtime,
+    container: &str,
+    argv: &[&str],
+) -> Result<(i64, String), RuntimeError> {
     let argv: Vec<String> = argv.iter().map(|a| (*a).to_owned()).collect();
     let mut exec = runtime.exec(container, &argv).await?;
     drop(exec.input);
@@ -143,7 +172,11 @@ pub(super) struct Build<'a> {
 
 impl<'a> Build<'a> {
     pub(super) fn new(runtime: &'a dyn Runtime, stop: &'a Stop) -> Result<Self, ImageError> {
-        Ok(Self { runtime, stop, word: random::word(12).on("read", Path::new("/dev/urandom"))? })
+        Ok(Self {
+            runtime,
+            stop,
+            word: random::word(12).on("read", Path::new("/dev/urandom"))?,
+        })
     }
 
     /// The label for the Dockerfile's first stage.
@@ -152,8 +185,17 @@ impl<'a> Build<'a> {
     }
 
     /// Builds an image with this name. After a failure or a stop everything is removed, or the error lists what is left.
-    pub(super) async fn run(&self, name: &str, dockerfile: &str, mut context: Archive, say: &Say<'_>) -> Result<(), ImageError> {
-        let script = [("run", 0o755, VARIANT_SCRIPT), ("containerd.toml", 0o644, IMPORT)];
+    pub(super) async fn run(
+        &self,
+        name: &str,
+        dockerfile: &str,
+        mut context: Archive,
+        say: &Say<'_>,
+    ) -> Result<(), ImageError> {
+        let script = [
+            ("run", 0o755, VARIANT_SCRIPT),
+            ("containerd.toml", 0o644, IMPORT),
+        ];
         let packed = || {
             context.file("/Dockerfile", 0o644, dockerfile.as_bytes())?;
             for (file, mode, text) in script {
@@ -183,12 +225,16 @@ impl<'a> Build<'a> {
             }
         };
         let built = match built.doing("build an image") {
-            Err(_) if self.stop.soft.is_cancelled() => Err(ImageError::Stopped { stage: format!("build {name}") }),
+            Err(_) if self.stop.soft.is_cancelled() => Err(ImageError::Stopped {
+                stage: format!("build {name}"),
+            }),
             built => built,
         };
         let left = self.tidy(built.is_err(), &label).await;
         let (said, _) = with_left(built, left)?;
-        said.lines().filter(|line| line.starts_with("warning: ")).for_each(say);
+        said.lines()
+            .filter(|line| line.starts_with("warning: "))
+            .for_each(say);
         Ok(())
     }
 
@@ -196,7 +242,9 @@ impl<'a> Build<'a> {
     async fn tidy(&self, failed: bool, label: &[String]) -> Vec<String> {
         let mut left = Vec::new();
         for image in self.runtime.images(label).await.unwrap_or_default() {
-            if (failed || image.tags.is_empty()) && self.runtime.remove_image(&image.id).await.is_err() {
+            if (failed || image.tags.is_empty())
+                && self.runtime.remove_image(&image.id).await.is_err()
+            {
                 left.push(format!("image {0} (docker rmi {0})", image.id));
             }
         }

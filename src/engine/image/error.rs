@@ -123,7 +123,11 @@ impl ImageError {
     /// Whether it was a stop and not a failure.
     pub fn is_stop(&self) -> bool {
         match self {
-            Self::Stopped { .. } | Self::Wait { source: WaitError::Stopped { .. }, .. } => true,
+            Self::Stopped { .. }
+            | Self::Wait {
+                source: WaitError::Stopped { .. },
+                ..
+            } => true,
             Self::Left { error, .. } => error.is_stop(),
             _ => false,
         }
@@ -138,7 +142,11 @@ pub(crate) trait OnPath<T> {
 
 impl<T> OnPath<T> for std::io::Result<T> {
     fn on(self, op: &'static str, path: &Path) -> Result<T, ImageError> {
-        self.map_err(|source| ImageError::Io { op, path: path.to_owned(), source })
+        self.map_err(|source| ImageError::Io {
+            op,
+            path: path.to_owned(),
+            source,
+        })
     }
 }
 
@@ -155,34 +163,66 @@ impl<T> Doing<T> for Result<T, RuntimeError> {
 }
 
 fn tail(said: &str) -> String {
-    if said.is_empty() { String::new() } else { format!(":\n  {}", said.replace('\n', "\n  ")) }
+    if said.is_empty() {
+        String::new()
+    } else {
+        format!(":\n  {}", said.replace('\n', "\n  "))
+    }
 }
 
-const NO_SPACE: &str =
-    "\nhint: the disk is full: free some space, or name a cache folder on another disk in XDG_CACHE_HOME (Go's own cache: GOCACHE)";
+const NO_SPACE: &str = "\nhint: the disk is full: free some space, or name a cache folder on another disk in XDG_CACHE_HOME (Go's own cache: GOCACHE)";
 
 /// Advice by what a program said.
 const HINTS: [(&[&str], &str); 7] = [
-    (&["no space left on device", "No space left on device", "You don't have enough free space"], NO_SPACE),
-    (&["GOTOOLCHAIN=local", "toolchain not available"], "\nhint: this version needs a newer Go"),
     (
-        &["Unable to find a suitable mirror", "Couldn't download", "Failed getting release file", "Invalid Release file"],
+        &[
+            "no space left on device",
+            "No space left on device",
+            "You don't have enough free space",
+        ],
+        NO_SPACE,
+    ),
+    (
+        &["GOTOOLCHAIN=local", "toolchain not available"],
+        "\nhint: this version needs a newer Go",
+    ),
+    (
+        &[
+            "Unable to find a suitable mirror",
+            "Couldn't download",
+            "Failed getting release file",
+            "Invalid Release file",
+        ],
         "\nhint: is the Debian mirror of this machine's apt sources reachable, and does it serve that release?",
     ),
     (
         &["unshare failed", "cannot change root directory"],
         "\nhint: it needs mount and process namespaces of its own (CAP_SYS_ADMIN): run it on the machine itself, or in a privileged container",
     ),
-    (&["No such script"], "\nhint: this debootstrap does not know the release: install a newer one"),
     (
-        &["dial tcp", "no such host", "i/o timeout", "connection refused"],
+        &["No such script"],
+        "\nhint: this debootstrap does not know the release: install a newer one",
+    ),
+    (
+        &[
+            "dial tcp",
+            "no such host",
+            "i/o timeout",
+            "connection refused",
+        ],
         "\nhint: the Go module proxy could not be reached: see `go env GOPROXY`",
     ),
-    (&["signal: killed", "out of memory", "cannot allocate memory"], "\nhint: out of memory: linking Kubernetes needs about 3 GB"),
+    (
+        &["signal: killed", "out of memory", "cannot allocate memory"],
+        "\nhint: out of memory: linking Kubernetes needs about 3 GB",
+    ),
 ];
 
 fn hint(said: &str) -> &'static str {
-    HINTS.iter().find(|(words, _)| words.iter().any(|word| said.contains(word))).map_or("", |(_, hint)| hint)
+    HINTS
+        .iter()
+        .find(|(words, _)| words.iter().any(|word| said.contains(word)))
+        .map_or("", |(_, hint)| hint)
 }
 
 fn engine_hint(source: &RuntimeError) -> &'static str {

@@ -63,17 +63,35 @@ impl EtcdPlan {
     /// If apt has no such package, or the tag is invalid.
     pub fn of_debian(tag: Option<&str>) -> Result<Self, ImageError> {
         let (version, package) = candidate()?;
-        let what = format!("etcd-server and etcd-client {package} from Debian, with this machine's libraries");
+        let what = format!(
+            "etcd-server and etcd-client {package} from Debian, with this machine's libraries"
+        );
         let key = key(&[DEBIAN, RECIPE, &package, host::arch()]);
-        let stage = Stage { name: DEBIAN, key, what, taken: None, recipe: Recipe::Debian };
+        let stage = Stage {
+            name: DEBIAN,
+            key,
+            what,
+            taken: None,
+            recipe: Recipe::Debian,
+        };
         let usual = format!("{ETCD_NAME}:v{}-debian", version.in_image_tag());
         Ok(Self::of(version, stage, tag.map_or(Ok(usual), full_name)?))
     }
 
     fn of(version: Version, stage: Stage, tag: String) -> Self {
         let digest = key(&[ETCD_ALONE, RECIPE, PASSWD, &version.to_string(), &stage.key]);
-        let labels = label::of([(label::IMAGE, ETCD_ALONE), (label::ETCD, &version.to_string()), (label::PLAN, &digest)]);
-        Self { version, tag, digest, labels, stage }
+        let labels = label::of([
+            (label::IMAGE, ETCD_ALONE),
+            (label::ETCD, &version.to_string()),
+            (label::PLAN, &digest),
+        ]);
+        Self {
+            version,
+            tag,
+            digest,
+            labels,
+            stage,
+        }
     }
 }
 
@@ -81,21 +99,41 @@ impl fmt::Display for EtcdPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "etcd image       {} ({})", self.tag, host::arch())?;
         writeln!(f, "stages")?;
-        writeln!(f, "  {:<14} {}  {}", self.stage.name, &self.stage.key[..12], self.stage.what)?;
+        writeln!(
+            f,
+            "  {:<14} {}  {}",
+            self.stage.name,
+            &self.stage.key[..12],
+            self.stage.what
+        )?;
         writeln!(f, "labels")?;
-        self.labels.iter().try_for_each(|(name, value)| writeln!(f, "  {name}={value}"))
+        self.labels
+            .iter()
+            .try_for_each(|(name, value)| writeln!(f, "  {name}={value}"))
     }
 }
 
 /// Builds the image into the engine.
-pub(super) async fn make(plan: &EtcdPlan, runtime: &dyn Runtime, programs: PathBuf, dir: &Path, stop: &Stop) -> Result<(), ImageError> {
+pub(super) async fn make(
+    plan: &EtcdPlan,
+    runtime: &dyn Runtime,
+    programs: PathBuf,
+    dir: &Path,
+    stop: &Stop,
+) -> Result<(), ImageError> {
     let path = dir.join("etcd.tar");
-    let layer = blocking(move || write(&path, &programs).on("write etcd's programs in", &path)).await?;
+    let layer =
+        blocking(move || write(&path, &programs).on("write etcd's programs in", &path)).await?;
     let now = Stamp::now().wall.to_string();
     let config = Config {
         created: now.clone(),
         entrypoint: vec!["/usr/local/bin/etcd".into()],
-        labels: plan.labels.clone().into_iter().chain([(label::CREATED.to_owned(), now)]).collect(),
+        labels: plan
+            .labels
+            .clone()
+            .into_iter()
+            .chain([(label::CREATED.to_owned(), now)])
+            .collect(),
         ..Config::default()
     };
     engine::load(runtime, stop, dir, (&plan.tag, config, vec![layer])).await
@@ -103,14 +141,29 @@ pub(super) async fn make(plan: &EtcdPlan, runtime: &dyn Runtime, programs: PathB
 
 fn write(path: &Path, programs: &Path) -> io::Result<Layer> {
     let mut layer = LayerWriter::create(path, Packing::Plain)?;
-    for dir in ["usr/local/bin", "etc", "var/lib/etcd", "var/log", "tmp", "root"] {
+    for dir in [
+        "usr/local/bin",
+        "etc",
+        "var/lib/etcd",
+        "var/log",
+        "tmp",
+        "root",
+    ] {
         layer.dir(dir)?;
     }
     layer.bytes("etc/passwd", 0o644, PASSWD.as_bytes())?;
     for name in PROGRAMS.iter().filter(|name| programs.join(name).exists()) {
-        layer.copy(&format!("usr/local/bin/{name}"), 0o755, &programs.join(name))?;
+        layer.copy(
+            &format!("usr/local/bin/{name}"),
+            0o755,
+            &programs.join(name),
+        )?;
     }
-    if let Some(libraries) = programs.parent().map(|stage| stage.join(LIBRARIES)).filter(|dir| dir.is_dir()) {
+    if let Some(libraries) = programs
+        .parent()
+        .map(|stage| stage.join(LIBRARIES))
+        .filter(|dir| dir.is_dir())
+    {
         layer.tree(&libraries, &[])?;
     }
     layer.finish()
@@ -119,29 +172,53 @@ fn write(path: &Path, programs: &Path) -> io::Result<Layer> {
 /// The version that apt would install, of etcd and of the package.
 fn candidate() -> Result<(Version, String), ImageError> {
     let failed = |why: String| ImageError::Other(format!("cannot ask apt for etcd-server: {why}"));
-    let out = Command::new("apt-cache").args(["policy", PACKAGES[0]]).env("LC_ALL", "C").output();
-    let out = out.map_err(|e| failed(format!("apt-cache: {e}; --source debian needs a Debian machine")))?;
+    let out = Command::new("apt-cache")
+        .args(["policy", PACKAGES[0]])
+        .env("LC_ALL", "C")
+        .output();
+    let out = out.map_err(|e| {
+        failed(format!(
+            "apt-cache: {e}; --source debian needs a Debian machine"
+        ))
+    })?;
     let said = String::from_utf8_lossy(&out.stdout).into_owned();
-    let package = candidate_in(&said).ok_or_else(|| failed(format!("no version is available: {said:?}; try apt-get update")))?;
+    let package = candidate_in(&said).ok_or_else(|| {
+        failed(format!(
+            "no version is available: {said:?}; try apt-get update"
+        ))
+    })?;
     let bare = package.split(['-', '+', '~']).next().unwrap_or_default();
     Ok((Version::parse("etcd version", bare, "3.5.16")?, package))
 }
 
 fn candidate_in(said: &str) -> Option<String> {
-    let line = said.lines().find_map(|line| line.trim().strip_prefix("Candidate: "))?;
+    let line = said
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("Candidate: "))?;
     (line != "(none)").then(|| line.to_owned())
 }
 
 /// Downloads the packages, and puts programs into `dir/bin` and libraries below `dir/libraries`.
 pub(super) async fn from_debian(dir: &Path, stop: &Stop) -> Result<(), ImageError> {
-    let mut task = Task::new("download etcd's packages", &["apt-get", "-q", "download", PACKAGES[0], PACKAGES[1]]);
+    let mut task = Task::new(
+        "download etcd's packages",
+        &["apt-get", "-q", "download", PACKAGES[0], PACKAGES[1]],
+    );
     task.dir = Some(dir.to_owned());
     run(&task, stop).await?;
     let (unpacked, bin) = (dir.join("unpacked"), dir.join("bin"));
     fs::create_dir_all(&bin).on("make the folder", &bin)?;
-    let packages = entries(dir).on("list", dir)?.into_iter().map(|name| dir.join(name));
+    let packages = entries(dir)
+        .on("list", dir)?
+        .into_iter()
+        .map(|name| dir.join(name));
     for package in packages.filter(|path| path.extension().is_some_and(|end| end == "deb")) {
-        let argv = ["dpkg-deb", "-x", &package.display().to_string(), &unpacked.display().to_string()];
+        let argv = [
+            "dpkg-deb",
+            "-x",
+            &package.display().to_string(),
+            &unpacked.display().to_string(),
+        ];
         run(&Task::new("unpack etcd's packages", &argv), stop).await?;
         fs::remove_file(&package).on("remove", &package)?;
     }
@@ -151,7 +228,14 @@ pub(super) async fn from_debian(dir: &Path, stop: &Stop) -> Result<(), ImageErro
             continue;
         }
         fs::copy(&from, &to).on("copy", &from)?;
-        let said = run(&Task::new(format!("find the libraries of {name}"), &["ldd", &to.display().to_string()]), stop).await?;
+        let said = run(
+            &Task::new(
+                format!("find the libraries of {name}"),
+                &["ldd", &to.display().to_string()],
+            ),
+            stop,
+        )
+        .await?;
         for library in libraries(&said) {
             copy_file(Path::new("/"), &library, &dir.join(LIBRARIES))?;
         }
@@ -170,8 +254,17 @@ mod tests {
     #[test]
     fn the_name_the_labels_and_the_digest_follow_the_version() {
         let (a, b) = (plan("3.6.16"), plan("v3.7.3"));
-        assert_eq!((a.tag.as_str(), b.tag.as_str()), ("joinder/etcd:v3.6.16", "joinder/etcd:v3.7.3"));
-        assert_eq!((a.labels[label::IMAGE].as_str(), a.labels[label::ETCD].as_str()), ("etcd", "3.6.16"));
+        assert_eq!(
+            (a.tag.as_str(), b.tag.as_str()),
+            ("joinder/etcd:v3.6.16", "joinder/etcd:v3.7.3")
+        );
+        assert_eq!(
+            (
+                a.labels[label::IMAGE].as_str(),
+                a.labels[label::ETCD].as_str()
+            ),
+            ("etcd", "3.6.16")
+        );
         assert_ne!(a.digest, b.digest);
         assert_eq!(a, plan("v3.6.16"));
     }
@@ -184,16 +277,29 @@ mod tests {
         }
         let layer = write(&dir.path().join("layer.tar"), dir.path()).expect("written");
         let mut tar = tar::Archive::new(std::fs::File::open(layer.file).expect("there"));
-        let all = tar.entries().expect("a tar").map(|e| e.expect("one").path().expect("a path").display().to_string());
+        let all = tar.entries().expect("a tar").map(|e| {
+            e.expect("one")
+                .path()
+                .expect("a path")
+                .display()
+                .to_string()
+        });
         let all: Vec<String> = all.filter(|path| !path.ends_with('/')).collect();
-        assert_eq!(all, ["etc/passwd", "usr/local/bin/etcd", "usr/local/bin/etcdctl"]);
+        assert_eq!(
+            all,
+            ["etc/passwd", "usr/local/bin/etcd", "usr/local/bin/etcdctl"]
+        );
     }
 
     #[test]
     fn the_candidate_is_what_apt_would_install() {
-        let said = "etcd-server:\n  Installed: (none)\n  Candidate: 3.4.23-4+b4\n  Version table:\n";
+        let said =
+            "etcd-server:\n  Installed: (none)\n  Candidate: 3.4.23-4+b4\n  Version table:\n";
         assert_eq!(candidate_in(said).as_deref(), Some("3.4.23-4+b4"));
-        assert_eq!(candidate_in("etcd-server:\n  Installed: (none)\n  Candidate: (none)\n"), None);
+        assert_eq!(
+            candidate_in("etcd-server:\n  Installed: (none)\n  Candidate: (none)\n"),
+            None
+        );
         assert_eq!(candidate_in(""), None);
     }
 }

@@ -24,7 +24,11 @@ pub enum NodeImage {
 }
 
 /// Chooses a node image: one that was built here, else a published one, preferably from the engine. `None` if one has to be made.
-pub(super) async fn choose(runtime: &dyn Runtime, published: &Published, wanted: &VersionRequest) -> Result<Option<NodeImage>, ImageError> {
+pub(super) async fn choose(
+    runtime: &dyn Runtime,
+    published: &Published,
+    wanted: &VersionRequest,
+) -> Result<Option<NodeImage>, ImageError> {
     if let Some(image) = built_node_image(runtime, wanted, None).await? {
         return Ok(Some(NodeImage::Here(image)));
     }
@@ -45,13 +49,21 @@ pub(super) async fn choose(runtime: &dyn Runtime, published: &Published, wanted:
 }
 
 /// The image of a cluster that names no version. If the list lacks the default minor version, it is the newest one in the list.
-pub async fn default_node_image(runtime: &dyn Runtime, published: &Published) -> Result<NodeImage, ImageError> {
+pub async fn default_node_image(
+    runtime: &dyn Runtime,
+    published: &Published,
+) -> Result<NodeImage, ImageError> {
     if let Some(image) = choose(runtime, published, &VersionRequest::default()).await? {
         return Ok(image);
     }
 
     let newest = &published.node_images()[0];
-    let chosen = choose(runtime, published, &VersionRequest::Exact(newest.kubernetes.clone())).await?;
+    let chosen = choose(
+        runtime,
+        published,
+        &VersionRequest::Exact(newest.kubernetes.clone()),
+    )
+    .await?;
     Ok(chosen.unwrap_or_else(|| NodeImage::Published(newest.name.clone())))
 }
 
@@ -65,30 +77,53 @@ pub(super) async fn built_node_image(
     labels.extend(etcd.map(|etcd| format!("{ETCD}={etcd}")));
 
     let mut images = all(runtime, &labels).await?;
-    images.retain(|image| labelled_kubernetes(image).is_some_and(|version| wanted.accepts(&version)));
+    images
+        .retain(|image| labelled_kubernetes(image).is_some_and(|version| wanted.accepts(&version)));
     images.sort_by_key(|image| {
         let is_default = has_label(image, KUBERNETES, default_versions::KUBERNETES);
-        (image.tags.is_empty(), !is_default, Reverse(labelled_kubernetes(image)), !has_label(image, ETCD, default_versions::ETCD))
+        (
+            image.tags.is_empty(),
+            !is_default,
+            Reverse(labelled_kubernetes(image)),
+            !has_label(image, ETCD, default_versions::ETCD),
+        )
     });
     first_checked(runtime, images).await
 }
 
 /// An image of `joinder build etcd-image`.
-pub(super) async fn built_etcd_image(runtime: &dyn Runtime, version: &Version) -> Result<Option<Image>, ImageError> {
-    let images = all(runtime, &[format!("{IMAGE}={ETCD_ALONE}"), format!("{ETCD}={version}")]).await?;
+pub(super) async fn built_etcd_image(
+    runtime: &dyn Runtime,
+    version: &Version,
+) -> Result<Option<Image>, ImageError> {
+    let images = all(
+        runtime,
+        &[format!("{IMAGE}={ETCD_ALONE}"), format!("{ETCD}={version}")],
+    )
+    .await?;
     first_checked(runtime, images).await
 }
 
 /// The versions and names of all node images of releases that the engine has, newest first.
-pub(super) async fn present_node_images(runtime: &dyn Runtime, published: &Published) -> Result<Vec<(Version, String)>, ImageError> {
+pub(super) async fn present_node_images(
+    runtime: &dyn Runtime,
+    published: &Published,
+) -> Result<Vec<(Version, String)>, ImageError> {
     let mut present = tagged_node_images(runtime, published).await?;
     for listed in published.node_images() {
-        if runtime.image(&listed.name).await.doing("look for an image")?.is_some() {
+        if runtime
+            .image(&listed.name)
+            .await
+            .doing("look for an image")?
+            .is_some()
+        {
             present.push((listed.kubernetes.clone(), listed.name.clone()));
         }
     }
     for image in node_images(runtime).await? {
-        present.extend(labelled_kubernetes(&image).map(|version| (version, reference(&image).to_owned())));
+        present.extend(
+            labelled_kubernetes(&image).map(|version| (version, reference(&image).to_owned())),
+        );
     }
 
     present.sort_by(|(a, _), (b, _)| b.cmp(a));
@@ -96,10 +131,18 @@ pub(super) async fn present_node_images(runtime: &dyn Runtime, published: &Publi
 }
 
 /// The newest image that joinder has made of a release's files.
-pub(super) async fn made_node_image(runtime: &dyn Runtime, wanted: &VersionRequest) -> Result<Option<Image>, ImageError> {
-    let mut images = runtime.images(&[KUBERNETES.to_owned()]).await.doing("look for images")?;
+pub(super) async fn made_node_image(
+    runtime: &dyn Runtime,
+    wanted: &VersionRequest,
+) -> Result<Option<Image>, ImageError> {
+    let mut images = runtime
+        .images(&[KUBERNETES.to_owned()])
+        .await
+        .doing("look for images")?;
     images.retain(|image| {
-        labelled_kubernetes(image).is_some_and(|version| wanted.accepts(&version) && has_name(image, &release_name(&version, None)))
+        labelled_kubernetes(image).is_some_and(|version| {
+            wanted.accepts(&version) && has_name(image, &release_name(&version, None))
+        })
     });
     images.sort_by_key(|image| Reverse(labelled_kubernetes(image)));
     first_checked(runtime, images).await
@@ -107,16 +150,26 @@ pub(super) async fn made_node_image(runtime: &dyn Runtime, wanted: &VersionReque
 
 /// The name of the image that joinder makes for a release, with kubeadm's own etcd or another one.
 pub(super) fn release_name(kubernetes: &Version, etcd: Option<&Version>) -> String {
-    let etcd = etcd.map(|etcd| format!("-etcd{}", etcd.in_image_tag())).unwrap_or_default();
+    let etcd = etcd
+        .map(|etcd| format!("-etcd{}", etcd.in_image_tag()))
+        .unwrap_or_default();
     format!("{RELEASE_NAME}:v{}{etcd}", kubernetes.in_image_tag())
 }
 
 /// Versions and names of images that are called like published ones, in any registry, newest first.
-async fn tagged_node_images(runtime: &dyn Runtime, published: &Published) -> Result<Vec<(Version, String)>, ImageError> {
+async fn tagged_node_images(
+    runtime: &dyn Runtime,
+    published: &Published,
+) -> Result<Vec<(Version, String)>, ImageError> {
     let images = runtime.images(&[]).await.doing("look for images")?;
-    let names = images.into_iter().flat_map(|image| image.tags).filter(|name| is_kinds_name(name) || published.lists(name));
+    let names = images
+        .into_iter()
+        .flat_map(|image| image.tags)
+        .filter(|name| is_kinds_name(name) || published.lists(name));
 
-    let mut tagged: Vec<_> = names.filter_map(|name| Some((version_in_tag(&name)?, name))).collect();
+    let mut tagged: Vec<_> = names
+        .filter_map(|name| Some((version_in_tag(&name)?, name)))
+        .collect();
     tagged.sort_by(|(a, _), (b, _)| b.cmp(a));
     Ok(tagged)
 }
@@ -128,26 +181,40 @@ fn is_kinds_name(name: &str) -> bool {
 
 /// The node image with this version of Cluster API, or with `dev`.
 pub async fn cluster_api(runtime: &dyn Runtime, version: &str) -> Result<Image, ImageError> {
-    existing(runtime, &format!("{CLUSTER_API_NAME}:{version}")).await?.ok_or_else(|| ImageError::Missing {
-        what: format!("image with Cluster API {version}"),
-        why: None,
-        hint: cluster_api_command(version),
-    })
+    existing(runtime, &format!("{CLUSTER_API_NAME}:{version}"))
+        .await?
+        .ok_or_else(|| ImageError::Missing {
+            what: format!("image with Cluster API {version}"),
+            why: None,
+            hint: cluster_api_command(version),
+        })
 }
 
 /// The command that builds the image with Cluster API, which nobody publishes.
 pub fn cluster_api_command(version: &str) -> String {
-    format!("joinder build capi-managers --cluster-api {}", if version == "dev" { "DIR" } else { version })
+    format!(
+        "joinder build capi-managers --cluster-api {}",
+        if version == "dev" { "DIR" } else { version }
+    )
 }
 
 /// An image by name or id. The engine pulls it if it is missing.
-pub async fn named(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Say<'_>) -> Result<Image, ImageError> {
+pub async fn named(
+    runtime: &dyn Runtime,
+    name: &str,
+    stop: &Stop,
+    say: &Say<'_>,
+) -> Result<Image, ImageError> {
     let why = match pull::get(runtime, name, stop, say).await {
         Err(ImageError::Source { why, .. }) => why,
         found => return found,
     };
 
-    let built: Vec<String> = node_images(runtime).await?.iter().map(|image| reference(image).to_owned()).collect();
+    let built: Vec<String> = node_images(runtime)
+        .await?
+        .iter()
+        .map(|image| reference(image).to_owned())
+        .collect();
     let alternative = if built.is_empty() {
         "build an image: joinder build node-image".to_owned()
     } else {
@@ -156,7 +223,9 @@ pub async fn named(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Say<'_>
     Err(ImageError::Missing {
         what: format!("image {name:?}"),
         why: Some(format!("it cannot be pulled: {why}")),
-        hint: format!("check the name; if the registry needs a login, run `docker login` for it; or {alternative}"),
+        hint: format!(
+            "check the name; if the registry needs a login, run `docker login` for it; or {alternative}"
+        ),
     })
 }
 
@@ -171,7 +240,10 @@ pub fn reference(image: &Image) -> &str {
 }
 
 /// Locally built images with these labels, newest first.
-pub(super) async fn all(runtime: &dyn Runtime, labels: &[String]) -> Result<Vec<Image>, ImageError> {
+pub(super) async fn all(
+    runtime: &dyn Runtime,
+    labels: &[String],
+) -> Result<Vec<Image>, ImageError> {
     let mut images = runtime.images(labels).await.doing("look for images")?;
     images.retain(is_original);
     // an image without a name was replaced by a newer one
@@ -181,14 +253,24 @@ pub(super) async fn all(runtime: &dyn Runtime, labels: &[String]) -> Result<Vec<
 
 /// An image derived from ours inherits its labels, including the creation time, but is newer.
 fn is_original(image: &Image) -> bool {
-    let label = image.labels.get(CREATED).and_then(|text| text.parse::<jiff::Timestamp>().ok());
+    let label = image
+        .labels
+        .get(CREATED)
+        .and_then(|text| text.parse::<jiff::Timestamp>().ok());
     label.is_some_and(|at| at.as_second() == image.created)
 }
 
 /// The first image, unless it is for another processor: lists of images do not say that.
-async fn first_checked(runtime: &dyn Runtime, images: Vec<Image>) -> Result<Option<Image>, ImageError> {
-    let Some(image) = images.into_iter().next() else { return Ok(None) };
-    Ok(Some(existing(runtime, reference(&image)).await?.unwrap_or(image)))
+async fn first_checked(
+    runtime: &dyn Runtime,
+    images: Vec<Image>,
+) -> Result<Option<Image>, ImageError> {
+    let Some(image) = images.into_iter().next() else {
+        return Ok(None);
+    };
+    Ok(Some(
+        existing(runtime, reference(&image)).await?.unwrap_or(image),
+    ))
 }
 
 fn labelled_kubernetes(image: &Image) -> Option<Version> {
@@ -201,7 +283,10 @@ fn has_label(image: &Image, key: &str, value: &str) -> bool {
 
 /// Podman puts `localhost/` before the names of images that were built here.
 fn has_name(image: &Image, name: &str) -> bool {
-    image.tags.iter().any(|tag| tag.strip_prefix("localhost/").unwrap_or(tag) == name)
+    image
+        .tags
+        .iter()
+        .any(|tag| tag.strip_prefix("localhost/").unwrap_or(tag) == name)
 }
 
 #[cfg(test)]
@@ -216,24 +301,48 @@ mod tests {
 
     #[test]
     fn an_image_made_of_ours_is_not_ours() {
-        let image = |created| Image { labels: label::of([(CREATED, "2026-12-01T13:50:46.243126967Z")]), created, ..Image::default() };
+        let image = |created| Image {
+            labels: label::of([(CREATED, "2026-12-01T13:50:46.243126967Z")]),
+            created,
+            ..Image::default()
+        };
         assert!(is_original(&image(1_796_133_046)));
-        assert!(!is_original(&image(1_796_133_047)), "derived from it later, with its labels");
-        assert!(!is_original(&Image { labels: Labels::new(), ..image(1_796_133_046) }));
+        assert!(
+            !is_original(&image(1_796_133_047)),
+            "derived from it later, with its labels"
+        );
+        assert!(!is_original(&Image {
+            labels: Labels::new(),
+            ..image(1_796_133_046)
+        }));
     }
 
     fn engine_with_built(versions: &[&str]) -> FakeEngine {
         let engine = FakeEngine::new(Arc::new(()));
         for version in versions {
-            let labels = label::of([(IMAGE, NODE), (KUBERNETES, version), (ETCD, "3.6.16"), (CREATED, EPOCH)]);
+            let labels = label::of([
+                (IMAGE, NODE),
+                (KUBERNETES, version),
+                (ETCD, "3.6.16"),
+                (CREATED, EPOCH),
+            ]);
             engine.add_image(&format!("joinder/node:{version}"), labels, []);
         }
         engine
     }
 
     async fn chosen(engine: &FakeEngine, version: &str) -> String {
-        let list = Published::parse("kindest/node:v1.36.4@sha256:00\nkindest/node:v1.34.11@sha256:01\nm/ours:v1.33.2@sha256:02", "list");
-        match choose(engine, &list.expect("valid"), &VersionRequest::parse(version).expect("a version")).await {
+        let list = Published::parse(
+            "kindest/node:v1.36.4@sha256:00\nkindest/node:v1.34.11@sha256:01\nm/ours:v1.33.2@sha256:02",
+            "list",
+        );
+        match choose(
+            engine,
+            &list.expect("valid"),
+            &VersionRequest::parse(version).expect("a version"),
+        )
+        .await
+        {
             Ok(Some(NodeImage::Here(image))) => reference(&image).to_owned(),
             Ok(Some(NodeImage::Tagged(image))) => format!("tagged {}", reference(&image)),
             Ok(Some(NodeImage::Published(name))) => format!("pull {name}"),
@@ -244,7 +353,9 @@ mod tests {
 
     #[tokio::test]
     async fn an_exact_version_is_that_one_and_a_minor_version_any_patch_of_it() {
-        let engine = engine_with_built(&["v1.35.1", "v1.35.10", "v1.35.9", "v1.36.1", "v1.36.3", "v1.36.7"]);
+        let engine = engine_with_built(&[
+            "v1.35.1", "v1.35.10", "v1.35.9", "v1.36.1", "v1.36.3", "v1.36.7",
+        ]);
         for (version, want) in [
             ("1.36", "joinder/node:v1.36.3"),
             ("v1.36.1", "joinder/node:v1.36.1"),
@@ -261,37 +372,67 @@ mod tests {
     #[tokio::test]
     async fn an_image_that_was_loaded_or_came_from_a_mirror_is_not_pulled_again() {
         let engine = engine_with_built(&[]);
-        for name in ["kindest/node:v1.36.1", "mirror:5000/kindest/node:v1.34.11", "m/ours:v1.33.2", "my/node:v1.35.0", "kindest/node:test"]
-        {
+        for name in [
+            "kindest/node:v1.36.1",
+            "mirror:5000/kindest/node:v1.34.11",
+            "m/ours:v1.33.2",
+            "my/node:v1.35.0",
+            "kindest/node:test",
+        ] {
             engine.add_image(name, Labels::new(), []);
         }
         assert_eq!(chosen(&engine, "1.36").await, "tagged kindest/node:v1.36.1");
-        assert_eq!(chosen(&engine, "1.34.11").await, "tagged mirror:5000/kindest/node:v1.34.11");
+        assert_eq!(
+            chosen(&engine, "1.34.11").await,
+            "tagged mirror:5000/kindest/node:v1.34.11"
+        );
         assert_eq!(chosen(&engine, "1.33").await, "tagged m/ours:v1.33.2");
         assert_eq!(chosen(&engine, "1.35").await, "make it");
 
         engine.add_image("kindest/node:v1.36.4@sha256:00", Labels::new(), []);
-        assert_eq!(chosen(&engine, "1.36").await, "kindest/node:v1.36.4@sha256:00", "the listed digest is preferred");
+        assert_eq!(
+            chosen(&engine, "1.36").await,
+            "kindest/node:v1.36.4@sha256:00",
+            "the listed digest is preferred"
+        );
     }
 
     #[tokio::test]
     async fn an_image_that_was_made_for_an_old_bug_does_not_become_the_default() {
         let engine = engine_with_built(&[]);
-        engine.add_image("joinder/release:v1.36.0", label::of([(KUBERNETES, "v1.36.0")]), []);
-        assert_eq!(chosen(&engine, "1.36").await, "pull kindest/node:v1.36.4@sha256:00");
+        engine.add_image(
+            "joinder/release:v1.36.0",
+            label::of([(KUBERNETES, "v1.36.0")]),
+            [],
+        );
+        assert_eq!(
+            chosen(&engine, "1.36").await,
+            "pull kindest/node:v1.36.4@sha256:00"
+        );
     }
 
     #[tokio::test]
     async fn a_list_without_the_default_version_gives_its_newest() {
         let list = Published::parse("m/node:v1.34.1\nm/node:v1.35.1", "list").expect("valid");
-        let image = default_node_image(&engine_with_built(&[]), &list).await.expect("chosen");
+        let image = default_node_image(&engine_with_built(&[]), &list)
+            .await
+            .expect("chosen");
         assert_eq!(image, NodeImage::Published("m/node:v1.35.1".to_owned()));
     }
 
     #[tokio::test]
     async fn an_image_that_joinder_finds_itself_must_be_for_this_processor_too() {
         let engine = engine_with_built(&[]);
-        engine.add_image("mine:1", label::of([(IMAGE, NODE), (KUBERNETES, "v1.36.3"), (CREATED, EPOCH), ("arch", "s390x")]), []);
+        engine.add_image(
+            "mine:1",
+            label::of([
+                (IMAGE, NODE),
+                (KUBERNETES, "v1.36.3"),
+                (CREATED, EPOCH),
+                ("arch", "s390x"),
+            ]),
+            [],
+        );
         let error = chosen(&engine, "1.36").await;
         assert!(error.starts_with("mine:1 is an image for s390x"), "{error}");
     }

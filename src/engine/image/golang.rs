@@ -35,14 +35,27 @@ struct Info {
 }
 
 /// Builds a component into `dir/bin`, with its module in `dir`.
-pub(crate) async fn make(component: Component, version: &Version, dir: &Path, stop: &Stop) -> Result<(), ImageError> {
+pub(crate) async fn make(
+    component: Component,
+    version: &Version,
+    dir: &Path,
+    stop: &Stop,
+) -> Result<(), ImageError> {
     let download = fetch(component.modules()[0], version, dir, stop).await?;
     let toolchain = toolchain(&download.dir, dir, stop).await?;
     if let Some((go_mod, go_sum)) = pinned(component.name(), &version.tagged())? {
         write(dir, "go.mod", &go_mod)?;
         write(dir, "go.sum", &go_sum)?;
     } else {
-        write(dir, "go.mod", &module_text(component, version, &Upstream::read(&read(&download.go_mod)?)))?;
+        write(
+            dir,
+            "go.mod",
+            &module_text(
+                component,
+                version,
+                &Upstream::read(&read(&download.go_mod)?),
+            ),
+        )?;
         let op = format!("find the modules that {} {version} needs", component.name());
         let mut tidy = go(op, dir, "mod", &["go", "mod", "tidy"]);
         tidy.env.extend(toolchain.clone());
@@ -51,7 +64,15 @@ pub(crate) async fn make(component: Component, version: &Version, dir: &Path, st
     let info: Info = serde_json::from_str(&read(&download.info)?).unwrap_or_default();
     write(dir, DATE_FILE, &info.time)?;
     let flags = component.linker_flags(version, &info.time);
-    build(format!("build {} {version}", component.name()), dir, &flags, component.packages(), toolchain, stop).await?;
+    build(
+        format!("build {} {version}", component.name()),
+        dir,
+        &flags,
+        component.packages(),
+        toolchain,
+        stop,
+    )
+    .await?;
     if component == Component::Etcd {
         // Go names a binary after its package
         let from = dir.join("bin/server");
@@ -79,7 +100,12 @@ async fn build(
     // if Go is killed, its temporary files are removed with the unfinished stage
     let scratch = dir.join("tmp");
     std::fs::create_dir(&scratch).on("make the folder", &scratch)?;
-    let mut task = go(op, dir, "readonly", &[&["go", "build", "-o", "bin/", "-ldflags", flags], packages].concat());
+    let mut task = go(
+        op,
+        dir,
+        "readonly",
+        &[&["go", "build", "-o", "bin/", "-ldflags", flags], packages].concat(),
+    );
     task.env.push(("GOTMPDIR", scratch.display().to_string()));
     task.env.extend(toolchain);
     run(&task, stop).await?;
@@ -96,36 +122,88 @@ type Toolchain = (&'static str, String);
 
 /// The Go version in a release's `.go-version`, if the machine has another minor version: since Go 1.26, `net/url` refuses an IPv4
 /// address in brackets, and kubeadm 1.34.0 then fails in preflight on every cluster (`HTTPProxyCIDR`).
-async fn toolchain(source: &Path, dir: &Path, stop: &Stop) -> Result<Option<Toolchain>, ImageError> {
-    let Ok(named) = std::fs::read_to_string(source.join(".go-version")) else { return Ok(None) };
-    let ours = run(&go("ask Go for its version".into(), dir, "mod", &["go", "env", "GOVERSION"]), stop).await?;
-    Ok(other_minor(named.trim(), ours.trim()).then(|| ("GOTOOLCHAIN", format!("go{}", named.trim()))))
+async fn toolchain(
+    source: &Path,
+    dir: &Path,
+    stop: &Stop,
+) -> Result<Option<Toolchain>, ImageError> {
+    let Ok(named) = std::fs::read_to_string(source.join(".go-version")) else {
+        return Ok(None);
+    };
+    let ours = run(
+        &go(
+            "ask Go for its version".into(),
+            dir,
+            "mod",
+            &["go", "env", "GOVERSION"],
+        ),
+        stop,
+    )
+    .await?;
+    Ok(other_minor(named.trim(), ours.trim())
+        .then(|| ("GOTOOLCHAIN", format!("go{}", named.trim()))))
 }
 
 /// Whether versions such as `1.24.6` and `go1.26.8` differ in the minor version.
 fn other_minor(named: &str, ours: &str) -> bool {
-    let minor = |version: &str| version.trim_start_matches("go").split('.').take(2).collect::<Vec<_>>().join(".");
+    let minor = |version: &str| {
+        version
+            .trim_start_matches("go")
+            .split('.')
+            .take(2)
+            .collect::<Vec<_>>()
+            .join(".")
+    };
     !named.is_empty() && minor(named) != minor(ours)
 }
 
 /// The date of the version in a finished stage's `bin`; a fixed time for other folders.
 pub(crate) fn commit_date(bin: &Path) -> String {
-    let date = bin.parent().and_then(|stage| std::fs::read_to_string(stage.join(DATE_FILE)).ok());
-    date.filter(|d| !d.is_empty()).unwrap_or_else(|| NO_DATE.to_owned())
+    let date = bin
+        .parent()
+        .and_then(|stage| std::fs::read_to_string(stage.join(DATE_FILE)).ok());
+    date.filter(|d| !d.is_empty())
+        .unwrap_or_else(|| NO_DATE.to_owned())
 }
 
 /// Downloads the module; for an unknown version, the error lists the known ones.
-pub(crate) async fn fetch(module: &str, version: &Version, dir: &Path, stop: &Stop) -> Result<Download, ImageError> {
+pub(crate) async fn fetch(
+    module: &str,
+    version: &Version,
+    dir: &Path,
+    stop: &Stop,
+) -> Result<Download, ImageError> {
     let at = format!("{module}@{}", version.tagged());
     // for an unknown version, `go mod download -json` reports the error on its standard output and fails
     let script = r#"go mod download -json "$1" || true"#;
-    let said = run(&go(format!("download {at}"), dir, "mod", &["sh", "-c", script, "sh", &at]), stop).await?;
-    let download: Download = serde_json::from_str(&said)
-        .map_err(|e| ImageError::Other(format!("cannot download a Go module: `go mod download -json {at}` said {said:?}: {e}")))?;
+    let said = run(
+        &go(
+            format!("download {at}"),
+            dir,
+            "mod",
+            &["sh", "-c", script, "sh", &at],
+        ),
+        stop,
+    )
+    .await?;
+    let download: Download = serde_json::from_str(&said).map_err(|e| {
+        ImageError::Other(format!(
+            "cannot download a Go module: `go mod download -json {at}` said {said:?}: {e}"
+        ))
+    })?;
     if download.error.is_empty() {
         return Ok(download);
     }
-    let listed = run(&go(format!("list the versions of {module}"), dir, "mod", &["go", "list", "-m", "-versions", module]), stop).await;
+    let listed = run(
+        &go(
+            format!("list the versions of {module}"),
+            dir,
+            "mod",
+            &["go", "list", "-m", "-versions", module],
+        ),
+        stop,
+    )
+    .await;
     let listed = listed.unwrap_or_default();
     let versions: Vec<&str> = listed.split_whitespace().skip(1).collect();
     if versions.is_empty() {
@@ -140,7 +218,9 @@ pub(crate) async fn fetch(module: &str, version: &Version, dir: &Path, stop: &St
     let served = versions[versions.len().saturating_sub(SHOWN_VERSIONS)..].join(", ");
     let said = download.error.lines().next().unwrap_or_default();
     let version = version.tagged();
-    Err(ImageError::Other(format!("{module} {version} is not available as a Go module: {said}\nhint: available versions are {served}")))
+    Err(ImageError::Other(format!(
+        "{module} {version} is not available as a Go module: {said}\nhint: available versions are {served}"
+    )))
 }
 
 pub(super) fn go(op: String, dir: &Path, mode: &str, argv: &[&str]) -> Task {
@@ -149,7 +229,10 @@ pub(super) fn go(op: String, dir: &Path, mode: &str, argv: &[&str]) -> Task {
     task.env = vec![
         ("CGO_ENABLED", "0".into()),
         // without debug information, which the linker removes anyway, and with fewer garbage collections, compiling takes a third less
-        ("GOFLAGS", format!("-mod={mode} -buildvcs=false -gcflags=all=-dwarf=false")),
+        (
+            "GOFLAGS",
+            format!("-mod={mode} -buildvcs=false -gcflags=all=-dwarf=false"),
+        ),
         ("GOGC", "400".into()),
         ("GOMEMLIMIT", "2GiB".into()),
         ("GOWORK", "off".into()),
@@ -195,7 +278,11 @@ impl Component {
     pub(crate) fn modules(self) -> &'static [&'static str] {
         match self {
             Self::Kubernetes => &["k8s.io/kubernetes"],
-            Self::Etcd => &["go.etcd.io/etcd/server/v3", "go.etcd.io/etcd/etcdctl/v3", "go.etcd.io/etcd/etcdutl/v3"],
+            Self::Etcd => &[
+                "go.etcd.io/etcd/server/v3",
+                "go.etcd.io/etcd/etcdctl/v3",
+                "go.etcd.io/etcd/etcdutl/v3",
+            ],
             Self::CoreDns => &["github.com/coredns/coredns"],
             Self::Crictl => &["sigs.k8s.io/cri-tools"],
             Self::Containerd => &["github.com/containerd/containerd/v2"],
@@ -214,7 +301,11 @@ impl Component {
                 "k8s.io/kubernetes/cmd/kubectl",
                 "k8s.io/kubernetes/cmd/kubelet",
             ],
-            Self::Etcd => &["go.etcd.io/etcd/etcdctl/v3", "go.etcd.io/etcd/etcdutl/v3", "go.etcd.io/etcd/server/v3"],
+            Self::Etcd => &[
+                "go.etcd.io/etcd/etcdctl/v3",
+                "go.etcd.io/etcd/etcdutl/v3",
+                "go.etcd.io/etcd/server/v3",
+            ],
             Self::CoreDns => self.modules(),
             Self::Crictl => &["sigs.k8s.io/cri-tools/cmd/crictl"],
             Self::Containerd => &[
@@ -227,9 +318,11 @@ impl Component {
 
     /// The names of its binaries, in the order of [`Self::packages`].
     pub(crate) fn binaries(self) -> impl Iterator<Item = &'static str> {
-        self.packages().iter().map(|package| match package.trim_end_matches("/v3").rsplit('/').next() {
-            Some("server") => "etcd",
-            name => name.unwrap_or_default(),
+        self.packages().iter().map(|package| {
+            match package.trim_end_matches("/v3").rsplit('/').next() {
+                Some("server") => "etcd",
+                name => name.unwrap_or_default(),
+            }
         })
     }
 
@@ -240,7 +333,10 @@ impl Component {
         let mut flags = "-s -w".to_owned();
         match self {
             Self::Kubernetes => {
-                for package in ["k8s.io/component-base/version", "k8s.io/client-go/pkg/version"] {
+                for package in [
+                    "k8s.io/component-base/version",
+                    "k8s.io/client-go/pkg/version",
+                ] {
                     for (name, value) in [
                         ("gitVersion", version.tagged().as_str()),
                         ("gitMajor", &version.minor_version().major.to_string()),
@@ -255,10 +351,18 @@ impl Component {
                 }
             }
             Self::Crictl => {
-                let _ = write!(flags, " -X sigs.k8s.io/cri-tools/pkg/version.Version={}", version.tagged());
+                let _ = write!(
+                    flags,
+                    " -X sigs.k8s.io/cri-tools/pkg/version.Version={}",
+                    version.tagged()
+                );
             }
             Self::Containerd => {
-                let _ = write!(flags, " -X github.com/containerd/containerd/v2/version.Version={}", version.tagged());
+                let _ = write!(
+                    flags,
+                    " -X github.com/containerd/containerd/v2/version.Version={}",
+                    version.tagged()
+                );
             }
             Self::Etcd | Self::CoreDns => {}
         }
@@ -286,7 +390,9 @@ impl Upstream {
                 [")"] => in_godebug = false,
                 ["godebug", setting] => this.godebug.push(setting.to_owned()),
                 [setting] if in_godebug => this.godebug.push(setting.to_owned()),
-                [module, "=>", to] | ["replace", module, "=>", to] if to.starts_with("./staging/src/") => {
+                [module, "=>", to] | ["replace", module, "=>", to]
+                    if to.starts_with("./staging/src/") =>
+                {
                     this.staging.push(module.to_owned());
                 }
                 _ => {}
@@ -298,18 +404,49 @@ impl Upstream {
 
 /// The text of `go.mod`, before `go mod tidy` adds the indirect requirements.
 fn module_text(component: Component, version: &Version, upstream: &Upstream) -> String {
-    let lines = |lines: &mut dyn Iterator<Item = String>| lines.fold(String::new(), |text, line| text + "\t" + &line + "\n");
+    let lines = |lines: &mut dyn Iterator<Item = String>| {
+        lines.fold(String::new(), |text, line| text + "\t" + &line + "\n")
+    };
     // in the format of `go mod tidy`
     let tools = match component.packages() {
         [package] => format!("tool {package}"),
-        packages => format!("tool (\n{})", lines(&mut packages.iter().map(|package| (*package).to_owned()))),
+        packages => format!(
+            "tool (\n{})",
+            lines(&mut packages.iter().map(|package| (*package).to_owned()))
+        ),
     };
-    let require = lines(&mut component.modules().iter().map(|module| format!("{module} {}", version.tagged())));
-    let replace = lines(&mut upstream.staging.iter().map(|module| format!("{module} => {module} {}", version.staging())));
-    let replace = if replace.is_empty() { String::new() } else { format!("\nreplace (\n{replace})") };
-    let godebug = upstream.godebug.iter().fold(String::new(), |text, setting| text + "\ngodebug " + setting + "\n");
+    let require = lines(
+        &mut component
+            .modules()
+            .iter()
+            .map(|module| format!("{module} {}", version.tagged())),
+    );
+    let replace = lines(
+        &mut upstream
+            .staging
+            .iter()
+            .map(|module| format!("{module} => {module} {}", version.staging())),
+    );
+    let replace = if replace.is_empty() {
+        String::new()
+    } else {
+        format!("\nreplace (\n{replace})")
+    };
+    let godebug = upstream
+        .godebug
+        .iter()
+        .fold(String::new(), |text, setting| {
+            text + "\ngodebug " + setting + "\n"
+        });
     let text = GO_MOD
-        .replace("@WHAT@", &format!("What joinder builds of {} {}", component.name(), version.tagged()))
+        .replace(
+            "@WHAT@",
+            &format!(
+                "What joinder builds of {} {}",
+                component.name(),
+                version.tagged()
+            ),
+        )
         .replace("@NAME@", component.name())
         .replace("@GO@", &upstream.go)
         .replace("@GODEBUG@", &godebug)
@@ -325,9 +462,12 @@ mod tests {
 
     #[test]
     fn a_release_gets_the_go_that_it_was_made_with() {
-        for (named, ours, other) in
-            [("1.24.6", "go1.26.8", true), ("1.26.5", "go1.26.8", false), ("1.26.5", "go1.27-rc1", true), ("", "go1.26.8", false)]
-        {
+        for (named, ours, other) in [
+            ("1.24.6", "go1.26.8", true),
+            ("1.26.5", "go1.26.8", false),
+            ("1.26.5", "go1.27-rc1", true),
+            ("", "go1.26.8", false),
+        ] {
             assert_eq!(other_minor(named, ours), other, "{named} {ours}");
         }
     }
@@ -340,7 +480,11 @@ mod tests {
 
     #[test]
     fn staging_modules_come_from_kubernetes_own_file() {
-        let text = module_text(Component::Kubernetes, &version("v1.37.2"), &Upstream::read(OF_1_37));
+        let text = module_text(
+            Component::Kubernetes,
+            &version("v1.37.2"),
+            &Upstream::read(OF_1_37),
+        );
         insta::assert_snapshot!(text, @r"
         // What joinder builds of kubernetes v1.37.2. Made by joinder: do not edit.
         module joinder/images/kubernetes
@@ -372,26 +516,46 @@ mod tests {
 
     #[test]
     fn etcd_needs_three_modules_and_no_replacements() {
-        let text = module_text(Component::Etcd, &version("3.7.3"), &Upstream::read("module x\ngo 1.26.0\ntoolchain go1.26.10\n"));
+        let text = module_text(
+            Component::Etcd,
+            &version("3.7.3"),
+            &Upstream::read("module x\ngo 1.26.0\ntoolchain go1.26.10\n"),
+        );
         assert!(text.contains("require (\n\tgo.etcd.io/etcd/server/v3 v3.7.3\n\tgo.etcd.io/etcd/etcdctl/v3 v3.7.3\n"), "{text}");
-        assert!(!text.contains("replace") && !text.contains('@') && !text.contains("toolchain"), "{text}");
+        assert!(
+            !text.contains("replace") && !text.contains('@') && !text.contains("toolchain"),
+            "{text}"
+        );
     }
 
     #[test]
     fn the_pinned_modules_are_of_the_versions_in_their_folders() {
         for (component, at) in [
-            (Component::Kubernetes, super::super::default_versions::KUBERNETES),
+            (
+                Component::Kubernetes,
+                super::super::default_versions::KUBERNETES,
+            ),
             (Component::Etcd, super::super::default_versions::ETCD),
             (Component::CoreDns, super::super::default_versions::COREDNS),
             (Component::Crictl, super::super::default_versions::CRICTL),
-            (Component::Containerd, super::super::default_versions::CONTAINERD),
+            (
+                Component::Containerd,
+                super::super::default_versions::CONTAINERD,
+            ),
         ] {
             let version = version(at);
-            let pinned = super::super::embedded::pinned(component.name(), &version.tagged()).expect("unpacked");
+            let pinned = super::super::embedded::pinned(component.name(), &version.tagged())
+                .expect("unpacked");
             let (go_mod, go_sum) = pinned.expect("the default is pinned");
             for module in component.modules() {
-                assert!(go_mod.contains(&format!("{module} {}", version.tagged())), "{module} in {go_mod}");
-                assert!(go_sum.contains(&format!("{module} {} h1:", version.tagged())), "{module}");
+                assert!(
+                    go_mod.contains(&format!("{module} {}", version.tagged())),
+                    "{module} in {go_mod}"
+                );
+                assert!(
+                    go_sum.contains(&format!("{module} {} h1:", version.tagged())),
+                    "{module}"
+                );
             }
             for package in component.packages() {
                 assert!(go_mod.contains(package), "{package}");
@@ -408,13 +572,24 @@ mod tests {
             (Component::Crictl, "v1.37.0"),
             (Component::Containerd, "v2.3.7"),
         ] {
-            let (pinned, _) = super::super::embedded::pinned(component.name(), at).expect("unpacked").expect("pinned");
+            let (pinned, _) = super::super::embedded::pinned(component.name(), at)
+                .expect("unpacked")
+                .expect("pinned");
             // in a pinned file, the staging modules have their released versions
             let released = format!(" {}\n", version(at).staging());
-            let staging = pinned.lines().filter(|l| l.contains(" => ")).filter_map(|l| l.split_whitespace().next()).map(ToOwned::to_owned);
-            let upstream = Upstream { staging: staging.collect(), ..Upstream::read(&pinned) };
+            let staging = pinned
+                .lines()
+                .filter(|l| l.contains(" => "))
+                .filter_map(|l| l.split_whitespace().next())
+                .map(ToOwned::to_owned);
+            let upstream = Upstream {
+                staging: staging.collect(),
+                ..Upstream::read(&pinned)
+            };
             let generated = module_text(component, &version(at), &upstream);
-            let (head, rest) = generated.split_once("require (").expect("it requires something");
+            let (head, rest) = generated
+                .split_once("require (")
+                .expect("it requires something");
             assert!(pinned.starts_with(head), "{head}");
             let replace = rest.find("replace (").map_or("", |at| &rest[at..]);
             assert!(pinned.ends_with(replace), "{replace}");
@@ -425,7 +600,11 @@ mod tests {
     #[test]
     fn stamps_say_the_version_and_the_minor() {
         let flags = Component::Kubernetes.linker_flags(&version("v1.36.3"), "2026-07-22T18:07:38Z");
-        for part in ["component-base/version.gitVersion=v1.36.3", "client-go/pkg/version.gitMinor=36", "buildDate=2026-07-22T18:07:38Z"] {
+        for part in [
+            "component-base/version.gitVersion=v1.36.3",
+            "client-go/pkg/version.gitMinor=36",
+            "buildDate=2026-07-22T18:07:38Z",
+        ] {
             assert!(flags.contains(part), "{flags}");
         }
     }

@@ -55,9 +55,16 @@ impl LayerWriter {
             Packing::Plain => Out::Plain(file),
             Packing::Gzip => Out::Gzip(Box::new(GzEncoder::new(file, Compression::fast()))),
         };
-        let mut tar = Builder::new(Sink { hash: Sha256::new(), out });
+        let mut tar = Builder::new(Sink {
+            hash: Sha256::new(),
+            out,
+        });
         tar.mode(HeaderMode::Deterministic);
-        Ok(Self { tar, path: path.to_owned(), dirs: BTreeSet::new() })
+        Ok(Self {
+            tar,
+            path: path.to_owned(),
+            dirs: BTreeSet::new(),
+        })
     }
 
     /// Adds a folder and its missing parents. Do not use it for folders that have another mode in a lower layer.
@@ -71,33 +78,52 @@ impl LayerWriter {
     /// Adds a folder without its parents.
     pub(crate) fn only_dir(&mut self, path: &str) -> io::Result<()> {
         if self.dirs.insert(path.to_owned()) {
-            self.tar.append_data(&mut header(EntryType::Directory, 0o755, 0), format!("{path}/"), io::empty())?;
+            self.tar.append_data(
+                &mut header(EntryType::Directory, 0o755, 0),
+                format!("{path}/"),
+                io::empty(),
+            )?;
         }
         Ok(())
     }
 
     /// Adds a file with these contents.
     pub(crate) fn bytes(&mut self, path: &str, mode: u32, bytes: &[u8]) -> io::Result<()> {
-        self.tar.append_data(&mut header(EntryType::Regular, mode, bytes.len() as u64), path, bytes)
+        self.tar.append_data(
+            &mut header(EntryType::Regular, mode, bytes.len() as u64),
+            path,
+            bytes,
+        )
     }
 
     /// Adds a copy of a local file.
     pub(crate) fn copy(&mut self, path: &str, mode: u32, from: &Path) -> io::Result<()> {
         let file = File::open(from)?;
         let size = file.metadata()?.len();
-        self.tar.append_data(&mut header(EntryType::Regular, mode, size), path, file.take(size))
+        self.tar.append_data(
+            &mut header(EntryType::Regular, mode, size),
+            path,
+            file.take(size),
+        )
     }
 
     /// Adds a symbolic link.
     pub(crate) fn link(&mut self, path: &str, to: &str) -> io::Result<()> {
-        self.tar.append_link(&mut header(EntryType::Symlink, 0o777, 0), path, to)
+        self.tar
+            .append_link(&mut header(EntryType::Symlink, 0o777, 0), path, to)
     }
 
     /// Adds an entry of another archive under a new path.
-    pub(crate) fn entry(&mut self, path: &Path, entry: &mut tar::Entry<'_, impl Read>) -> io::Result<()> {
+    pub(crate) fn entry(
+        &mut self,
+        path: &Path,
+        entry: &mut tar::Entry<'_, impl Read>,
+    ) -> io::Result<()> {
         let mut header = entry.header().clone();
         match entry.link_name()? {
-            Some(to) if header.entry_type().is_symlink() => self.tar.append_link(&mut header, path, to),
+            Some(to) if header.entry_type().is_symlink() => {
+                self.tar.append_link(&mut header, path, to)
+            }
             _ => self.tar.append_data(&mut header, path, entry),
         }
     }
@@ -109,8 +135,16 @@ impl LayerWriter {
         self.below(root, Path::new(""), hollow, &mut links)
     }
 
-    fn below(&mut self, root: &Path, at: &Path, hollow: &[&str], links: &mut HashMap<(u64, u64), PathBuf>) -> io::Result<()> {
-        let mut names: Vec<_> = std::fs::read_dir(root.join(at))?.map(|e| Ok(e?.file_name())).collect::<io::Result<_>>()?;
+    fn below(
+        &mut self,
+        root: &Path,
+        at: &Path,
+        hollow: &[&str],
+        links: &mut HashMap<(u64, u64), PathBuf>,
+    ) -> io::Result<()> {
+        let mut names: Vec<_> = std::fs::read_dir(root.join(at))?
+            .map(|e| Ok(e?.file_name()))
+            .collect::<io::Result<_>>()?;
         names.sort();
         for name in names {
             let path = at.join(&name);
@@ -124,13 +158,15 @@ impl LayerWriter {
             header.set_groupname("")?;
             if meta.is_dir() {
                 self.dirs.insert(path.to_string_lossy().into_owned());
-                self.tar.append_data(&mut header, path.join(""), io::empty())?;
+                self.tar
+                    .append_data(&mut header, path.join(""), io::empty())?;
                 if !hollow.iter().any(|h| Path::new(h) == path) {
                     self.below(root, &path, hollow, links)?;
                 }
             } else if meta.is_symlink() {
                 header.set_size(0);
-                self.tar.append_link(&mut header, &path, std::fs::read_link(&full)?)?;
+                self.tar
+                    .append_link(&mut header, &path, std::fs::read_link(&full)?)?;
             } else if meta.is_file() {
                 let id = (meta.dev(), meta.ino());
                 if let Some(first) = links.get(&id).filter(|_| meta.nlink() > 1) {
@@ -138,7 +174,8 @@ impl LayerWriter {
                     header.set_size(0);
                     self.tar.append_link(&mut header, path, first)?;
                 } else {
-                    self.tar.append_data(&mut header, &path, File::open(full)?.take(meta.len()))?;
+                    self.tar
+                        .append_data(&mut header, &path, File::open(full)?.take(meta.len()))?;
                     links.insert(id, path);
                 }
             }
@@ -150,7 +187,10 @@ impl LayerWriter {
     pub(crate) fn finish(self) -> io::Result<Layer> {
         let sink = self.tar.into_inner()?;
         sink.out.finish()?;
-        Ok(Layer { file: self.path, diff: format!("{:x}", sink.hash.finalize()) })
+        Ok(Layer {
+            file: self.path,
+            diff: format!("{:x}", sink.hash.finalize()),
+        })
     }
 }
 
@@ -205,7 +245,9 @@ pub(crate) struct Config {
 
 impl Config {
     fn json(&self, layers: &[Layer]) -> Value {
-        let env: Vec<&str> = std::iter::once(PATH).chain(self.env.iter().map(String::as_str)).collect();
+        let env: Vec<&str> = std::iter::once(PATH)
+            .chain(self.env.iter().map(String::as_str))
+            .collect();
         json!({
             "architecture": host::arch(),
             "os": "linux",
@@ -218,7 +260,12 @@ impl Config {
 }
 
 /// Writes an archive with one image; returns the image's id.
-pub(crate) fn write_archive(path: &Path, name: &str, config: &Config, layers: &[Layer]) -> io::Result<String> {
+pub(crate) fn write_archive(
+    path: &Path,
+    name: &str,
+    config: &Config,
+    layers: &[Layer],
+) -> io::Result<String> {
     let mut tar = Builder::new(BufWriter::with_capacity(1 << 20, File::create(path)?));
     let text = serde_json::to_vec(&config.json(layers))?;
     let id = format!("{:x}", Sha256::digest(&text));
@@ -227,14 +274,28 @@ pub(crate) fn write_archive(path: &Path, name: &str, config: &Config, layers: &[
         let file = File::open(&layer.file)?;
         let inside = format!("{}/layer.tar", layer.diff);
         if !paths.contains(&inside) {
-            tar.append_data(&mut header(EntryType::Regular, 0o644, file.metadata()?.len()), &inside, file)?;
+            tar.append_data(
+                &mut header(EntryType::Regular, 0o644, file.metadata()?.len()),
+                &inside,
+                file,
+            )?;
         }
         paths.push(inside);
     }
     let config_name = format!("{id}.json");
-    tar.append_data(&mut header(EntryType::Regular, 0o644, text.len() as u64), &config_name, &text[..])?;
-    let manifest = serde_json::to_vec(&json!([{ "Config": config_name, "RepoTags": [name], "Layers": paths }]))?;
-    tar.append_data(&mut header(EntryType::Regular, 0o644, manifest.len() as u64), "manifest.json", &manifest[..])?;
+    tar.append_data(
+        &mut header(EntryType::Regular, 0o644, text.len() as u64),
+        &config_name,
+        &text[..],
+    )?;
+    let manifest = serde_json::to_vec(
+        &json!([{ "Config": config_name, "RepoTags": [name], "Layers": paths }]),
+    )?;
+    tar.append_data(
+        &mut header(EntryType::Regular, 0o644, manifest.len() as u64),
+        "manifest.json",
+        &manifest[..],
+    )?;
     tar.into_inner()?.flush()?;
     Ok(format!("sha256:{id}"))
 }
@@ -251,7 +312,11 @@ mod tests {
         entries
             .map(|e| {
                 let e = e.expect("an entry");
-                let link = e.link_name().expect("readable").map(|l| format!(" -> {}", l.display())).unwrap_or_default();
+                let link = e
+                    .link_name()
+                    .expect("readable")
+                    .map(|l| format!(" -> {}", l.display()))
+                    .unwrap_or_default();
                 format!(
                     "{:?} {:o} {}{link}",
                     e.header().entry_type(),
@@ -270,13 +335,19 @@ mod tests {
         for d in ["etc", "proc/1", "usr/bin"] {
             std::fs::create_dir_all(root.join(d)).expect("made");
         }
-        for (path, mode) in [("usr/bin/b", 0o4755), ("etc/shadow", 0o640), ("proc/1/stat", 0o644)] {
+        for (path, mode) in [
+            ("usr/bin/b", 0o4755),
+            ("etc/shadow", 0o640),
+            ("proc/1/stat", 0o644),
+        ] {
             std::fs::write(root.join(path), path).expect("written");
-            std::fs::set_permissions(root.join(path), std::fs::Permissions::from_mode(mode)).expect("set");
+            std::fs::set_permissions(root.join(path), std::fs::Permissions::from_mode(mode))
+                .expect("set");
         }
         std::fs::hard_link(root.join("usr/bin/b"), root.join("usr/bin/c")).expect("linked");
         symlink("usr/bin", root.join("bin")).expect("linked");
-        let mut layer = LayerWriter::create(&dir.path().join("a.tar"), Packing::Plain).expect("created");
+        let mut layer =
+            LayerWriter::create(&dir.path().join("a.tar"), Packing::Plain).expect("created");
         layer.tree(&root, &["proc"]).expect("added");
         let layer = layer.finish().expect("finished");
         let want = [
@@ -290,7 +361,12 @@ mod tests {
             "Link 4755 usr/bin/c -> usr/bin/b",
         ];
         assert_eq!(names(&layer.file), want);
-        assert_eq!(layer.diff, super::super::checksum::Kind::Sha256.of(&layer.file).expect("read"));
+        assert_eq!(
+            layer.diff,
+            super::super::checksum::Kind::Sha256
+                .of(&layer.file)
+                .expect("read")
+        );
     }
 
     #[test]
@@ -300,15 +376,34 @@ mod tests {
             let mut layer = LayerWriter::create(&dir.path().join(name), packing).expect("created");
             layer.dir("kind/bin").expect("added");
             layer.dir("kind/images").expect("added");
-            layer.bytes("kind/version", 0o644, b"v1.36.3\n").expect("added");
-            layer.link("kind/bin/kubeadm", "/usr/bin/kubeadm").expect("added");
+            layer
+                .bytes("kind/version", 0o644, b"v1.36.3\n")
+                .expect("added");
+            layer
+                .link("kind/bin/kubeadm", "/usr/bin/kubeadm")
+                .expect("added");
             layer.finish().expect("finished")
         };
-        let (a, b, packed) = (make("a", Packing::Plain), make("b", Packing::Plain), make("c", Packing::Gzip));
-        assert_eq!((&a.diff, std::fs::read(&a.file).expect("read")), (&b.diff, std::fs::read(&b.file).expect("read")));
+        let (a, b, packed) = (
+            make("a", Packing::Plain),
+            make("b", Packing::Plain),
+            make("c", Packing::Gzip),
+        );
+        assert_eq!(
+            (&a.diff, std::fs::read(&a.file).expect("read")),
+            (&b.diff, std::fs::read(&b.file).expect("read"))
+        );
         assert_eq!(a.diff, packed.diff, "the digest is of the uncompressed tar");
-        assert_eq!(std::fs::read(&packed.file).expect("read")[..2], [0x1f, 0x8b]);
-        let want = ["Directory 755 kind/", "Directory 755 kind/bin/", "Directory 755 kind/images/", "Regular 644 kind/version"];
+        assert_eq!(
+            std::fs::read(&packed.file).expect("read")[..2],
+            [0x1f, 0x8b]
+        );
+        let want = [
+            "Directory 755 kind/",
+            "Directory 755 kind/bin/",
+            "Directory 755 kind/images/",
+            "Regular 644 kind/version",
+        ];
         assert_eq!(names(&a.file)[..4], want);
     }
 
@@ -329,7 +424,8 @@ mod tests {
     fn an_archive_is_whole_and_its_digests_are_right() {
         let dir = tempfile::tempdir().expect("a folder");
         let layer = |name: &str| {
-            let mut layer = LayerWriter::create(&dir.path().join(name), Packing::Plain).expect("created");
+            let mut layer =
+                LayerWriter::create(&dir.path().join(name), Packing::Plain).expect("created");
             layer.bytes(name, 0o755, name.as_bytes()).expect("added");
             layer.finish().expect("finished")
         };
@@ -344,7 +440,10 @@ mod tests {
         let (one, two) = (dir.path().join("one.tar"), dir.path().join("two.tar"));
         let id = write_archive(&one, "example.com/pause:3", &config, &layers).expect("written");
         write_archive(&two, "example.com/pause:3", &config, &layers).expect("written");
-        assert_eq!(std::fs::read(&one).expect("read"), std::fs::read(&two).expect("read"));
+        assert_eq!(
+            std::fs::read(&one).expect("read"),
+            std::fs::read(&two).expect("read")
+        );
 
         let files = read(&one);
         let manifest: Value = serde_json::from_slice(&files["manifest.json"]).expect("JSON");
@@ -352,9 +451,17 @@ mod tests {
         let config_file = &files[manifest[0]["Config"].as_str().expect("named")];
         assert_eq!(id, format!("sha256:{:x}", Sha256::digest(config_file)));
         let config: Value = serde_json::from_slice(config_file).expect("JSON");
-        for (i, diff) in config["rootfs"]["diff_ids"].as_array().expect("listed").iter().enumerate() {
+        for (i, diff) in config["rootfs"]["diff_ids"]
+            .as_array()
+            .expect("listed")
+            .iter()
+            .enumerate()
+        {
             let bytes = &files[manifest[0]["Layers"][i].as_str().expect("named")];
-            assert_eq!(diff.as_str().expect("text"), format!("sha256:{:x}", Sha256::digest(bytes)));
+            assert_eq!(
+                diff.as_str().expect("text"),
+                format!("sha256:{:x}", Sha256::digest(bytes))
+            );
         }
         assert_eq!(config["config"]["StopSignal"], "SIGRTMIN+3");
         assert_eq!(config["config"]["Entrypoint"], json!(["/pause", "-P"]));

@@ -25,7 +25,12 @@ use crate::sys::wait::{Attempt, Patience, wait};
 
 /// Programs.
 pub(crate) const BINARIES: [&str; 3] = ["kubeadm", "kubelet", "kubectl"];
-const IMAGES: [&str; 4] = ["kube-apiserver.tar", "kube-controller-manager.tar", "kube-scheduler.tar", "kube-proxy.tar"];
+const IMAGES: [&str; 4] = [
+    "kube-apiserver.tar",
+    "kube-controller-manager.tar",
+    "kube-scheduler.tar",
+    "kube-proxy.tar",
+];
 const VERSION: &str = "version";
 
 /// The requested files.
@@ -70,7 +75,10 @@ pub(crate) struct Located {
 
 /// Whether the release server, or its mirror, has the programs of a version.
 pub(crate) async fn is_released(version: &Version) -> bool {
-    match place("release", &format!("{}/bin/linux/{}/kubelet", version.tagged(), host::arch())) {
+    match place(
+        "release",
+        &format!("{}/bin/linux/{}/kubelet", version.tagged(), host::arch()),
+    ) {
         Place::Url(url) => http::get(&format!("{url}.sha256")).await.is_ok(),
         Place::Folder(path) => path.is_file(),
     }
@@ -78,30 +86,58 @@ pub(crate) async fn is_released(version: &Version) -> bool {
 
 /// Determines the locations of the files.
 pub(crate) async fn locate(origin: &Origin, what: What) -> Result<Located, ImageError> {
-    let failed = |why: String| ImageError::Source { what: origin.to_string(), why };
-    let named = |place: &dyn Fn(&str) -> Place| what.names().into_iter().map(|name| (name.to_owned(), place(name))).collect();
+    let failed = |why: String| ImageError::Source {
+        what: origin.to_string(),
+        why,
+    };
+    let named = |place: &dyn Fn(&str) -> Place| {
+        what.names()
+            .into_iter()
+            .map(|name| (name.to_owned(), place(name)))
+            .collect()
+    };
     match origin {
         Origin::Layout(label) => {
             let version = version_at(label).await.map_err(failed)?;
             let kind = label.split('/').next().unwrap_or_default();
             let arch = host::arch();
             let files = named(&|name| place(kind, &format!("{version}/bin/linux/{arch}/{name}")));
-            Ok(Located { version: (what == What::All).then_some(version), files })
+            Ok(Located {
+                version: (what == What::All).then_some(version),
+                files,
+            })
         }
         Origin::Url(url) => {
             let version = match what {
-                What::All => Some(version_in(&text_at(VERSION, &format!("{url}/{VERSION}")).await.map_err(failed)?).map_err(failed)?),
+                What::All => Some(
+                    version_in(
+                        &text_at(VERSION, &format!("{url}/{VERSION}"))
+                            .await
+                            .map_err(failed)?,
+                    )
+                    .map_err(failed)?,
+                ),
                 _ => None,
             };
-            Ok(Located { version, files: named(&|name| Place::Url(format!("{url}/{name}"))) })
+            Ok(Located {
+                version,
+                files: named(&|name| Place::Url(format!("{url}/{name}"))),
+            })
         }
         Origin::Local(path) => local(path, what).map_err(failed),
-        Origin::Image(_) => Err(failed("files in an image have no location of their own".into())),
+        Origin::Image(_) => Err(failed(
+            "files in an image have no location of their own".into(),
+        )),
     }
 }
 
 fn version_in(text: &str) -> Result<String, String> {
-    version(text.trim()).ok_or_else(|| format!("its file {VERSION} contains {:?}, which is not a version", text.trim()))
+    version(text.trim()).ok_or_else(|| {
+        format!(
+            "its file {VERSION} contains {:?}, which is not a version",
+            text.trim()
+        )
+    })
 }
 
 fn local(path: &Path, what: What) -> Result<Located, String> {
@@ -109,7 +145,11 @@ fn local(path: &Path, what: What) -> Result<Located, String> {
         .metadata()
         .map_err(|e| format!("{e}; it is also not a version (v1.36.3), a label (ci/latest), a URL or an image (image:NAME)"))?;
     if !meta.is_dir() {
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let name = path
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned();
         return match what {
             // a single file is used for whatever is requested, regardless of its name
             What::Kubeadm | What::Kubelet => Ok(one(what.names()[0].to_owned(), path)),
@@ -124,7 +164,10 @@ fn local(path: &Path, what: What) -> Result<Located, String> {
             return Err("there is no *.tar in it".into());
         }
     }
-    let wanted = names.iter().map(String::as_str).chain((what == What::All).then_some(VERSION));
+    let wanted = names
+        .iter()
+        .map(String::as_str)
+        .chain((what == What::All).then_some(VERSION));
     let missing: Vec<&str> = wanted.filter(|name| !path.join(name).is_file()).collect();
     if !missing.is_empty() {
         return Err(format!("it has no {}", missing.join(", ")));
@@ -139,14 +182,25 @@ fn local(path: &Path, what: What) -> Result<Located, String> {
     };
     // also take further images, such as coredns and pause in a folder that was extracted from an image
     if what == What::All {
-        names.extend(tars(path).map_err(|e| e.to_string())?.into_iter().filter(|name| !IMAGES.contains(&name.as_str())));
+        names.extend(
+            tars(path)
+                .map_err(|e| e.to_string())?
+                .into_iter()
+                .filter(|name| !IMAGES.contains(&name.as_str())),
+        );
     }
-    let files = names.into_iter().map(|name| (name.clone(), Place::Folder(path.join(name)))).collect();
+    let files = names
+        .into_iter()
+        .map(|name| (name.clone(), Place::Folder(path.join(name))))
+        .collect();
     Ok(Located { version, files })
 }
 
 fn one(name: String, path: &Path) -> Located {
-    Located { version: None, files: vec![(name, Place::Folder(path.to_owned()))] }
+    Located {
+        version: None,
+        files: vec![(name, Place::Folder(path.to_owned()))],
+    }
 }
 
 fn tars(dir: &Path) -> io::Result<Vec<String>> {
@@ -191,12 +245,17 @@ pub(super) async fn version_of_minor(minor: MinorVersion) -> Result<Version, Ima
     let stable = format!("release/stable-{minor}");
     let version = match version_at(&stable).await {
         Ok(version) => version,
-        Err(why) => version_at(&format!("release/latest-{minor}")).await.map_err(|_| ImageError::Source { what: stable, why })?,
+        Err(why) => version_at(&format!("release/latest-{minor}"))
+            .await
+            .map_err(|_| ImageError::Source { what: stable, why })?,
     };
 
     let version = Version::kubernetes(&version)?;
     if version.minor_version() != minor {
-        return Err(ImageError::Source { what: format!("the label of {minor}"), why: format!("it names {}", version.tagged()) });
+        return Err(ImageError::Source {
+            what: format!("the label of {minor}"),
+            why: format!("it names {}", version.tagged()),
+        });
     }
     Ok(version)
 }
@@ -221,14 +280,26 @@ impl Label {
         if let Some(version) = version(name).filter(|_| matches!(kind, "" | "ci" | "release")) {
             return Ok(Self::Is(version));
         }
-        if !matches!(kind, "ci" | "release") || name.is_empty() || name.split('/').any(|part| part == "..") {
-            return Err(format!("{label:?} is not a label: write it like ci/latest-1.36, release/stable-1.36 or v1.36.3"));
+        if !matches!(kind, "ci" | "release")
+            || name.is_empty()
+            || name.split('/').any(|part| part == "..")
+        {
+            return Err(format!(
+                "{label:?} is not a label: write it like ci/latest-1.36, release/stable-1.36 or v1.36.3"
+            ));
         }
         match place(kind, &format!("{name}.txt")) {
             Place::Url(url) => Ok(Self::At(url)),
             Place::Folder(path) => {
-                let text = input::open(&path).and_then(|file| io::read_to_string(file.take(LONGEST)));
-                told(label, &text.map_err(|e| format!("cannot read label {label} in {}: {e}", path.display()))?).map(Self::Is)
+                let text =
+                    input::open(&path).and_then(|file| io::read_to_string(file.take(LONGEST)));
+                told(
+                    label,
+                    &text.map_err(|e| {
+                        format!("cannot read label {label} in {}: {e}", path.display())
+                    })?,
+                )
+                .map(Self::Is)
             }
         }
     }
@@ -236,8 +307,12 @@ impl Label {
 
 /// Parses the version in a label's text.
 fn told(label: &str, text: &str) -> Result<String, String> {
-    version(text.trim())
-        .ok_or_else(|| format!("label {label} is {:?}, which is not a version", text.trim().chars().take(80).collect::<String>()))
+    version(text.trim()).ok_or_else(|| {
+        format!(
+            "label {label} is {:?}, which is not a version",
+            text.trim().chars().take(80).collect::<String>()
+        )
+    })
 }
 
 /// The location of a file in the layout, below `release/` or `ci/`.
@@ -248,16 +323,24 @@ fn place(kind: &str, file: &str) -> Place {
 /// The part of a URL that belongs to the release layout, if it does: `release/v1.36.3`.
 fn in_layout(url: &str) -> Option<String> {
     let own = env::var(SETTING);
-    [own.as_deref(), Some(RELEASE), Some(CI)].into_iter().flatten().find_map(|base| {
-        let rest = url.strip_prefix(base.trim_end_matches('/'))?.strip_prefix('/')?;
-        (rest.starts_with("release/") || rest.starts_with("ci/")).then(|| rest.trim_end_matches('/').to_owned())
-    })
+    [own.as_deref(), Some(RELEASE), Some(CI)]
+        .into_iter()
+        .flatten()
+        .find_map(|base| {
+            let rest = url
+                .strip_prefix(base.trim_end_matches('/'))?
+                .strip_prefix('/')?;
+            (rest.starts_with("release/") || rest.starts_with("ci/"))
+                .then(|| rest.trim_end_matches('/').to_owned())
+        })
 }
 
 /// `v1.36.3` for a version with or without `v`.
 fn version(text: &str) -> Option<String> {
     let bare = text.strip_prefix('v').unwrap_or(text);
-    semver::Version::parse(bare).ok().map(|version| format!("v{version}"))
+    semver::Version::parse(bare)
+        .ok()
+        .map(|version| format!("v{version}"))
 }
 
 /// The location of a file.
@@ -272,7 +355,10 @@ impl Place {
         let own = if kind == "ci" { CI } else { RELEASE };
         let base = setting.unwrap_or(own).trim_end_matches('/');
         let file = format!("{kind}/{file}");
-        match base.strip_prefix("file://").or_else(|| (!base.contains("://")).then_some(base)) {
+        match base
+            .strip_prefix("file://")
+            .or_else(|| (!base.contains("://")).then_some(base))
+        {
             Some(folder) => Self::Folder(Path::new(folder).join(file)),
             None => Self::Url(format!("{base}/{file}")),
         }
@@ -281,7 +367,11 @@ impl Place {
 
 /// Downloads a small text; `what` describes it in errors.
 async fn text_at(what: &str, url: &str) -> Result<String, String> {
-    let patience = Patience { limit: LIMIT, every: EVERY, stop: CancellationToken::new() };
+    let patience = Patience {
+        limit: LIMIT,
+        every: EVERY,
+        stop: CancellationToken::new(),
+    };
     let got = wait(what, &patience, || async {
         match http::get(url).await {
             Ok(text) => Attempt::Done(text),
@@ -295,13 +385,20 @@ async fn text_at(what: &str, url: &str) -> Result<String, String> {
 
 /// Advice if the server cannot be reached; empty for a URL that the user gave.
 pub(crate) fn hint(url: &str) -> String {
-    tail(url)
-        .map_or_else(String::new, |file| format!("; without that server, {SETTING} can name a mirror's URL or a folder that has {file}"))
+    tail(url).map_or_else(String::new, |file| {
+        format!(
+            "; without that server, {SETTING} can name a mirror's URL or a folder that has {file}"
+        )
+    })
 }
 
 /// The part `ci/latest.txt` of a URL, if the URL has that layout.
 fn tail(url: &str) -> Option<&str> {
-    ["/release/", "/ci/"].iter().filter_map(|kind| url.rfind(kind)).max().map(|at| &url[at + 1..])
+    ["/release/", "/ci/"]
+        .iter()
+        .filter_map(|kind| url.rfind(kind))
+        .max()
+        .map(|at| &url[at + 1..])
 }
 
 /// The prefix of a node image as source.
@@ -324,7 +421,11 @@ impl Origin {
     /// The files of a release or, if the version has a `+`, of a CI build.
     pub(super) fn of_version(version: &Version) -> Self {
         let version = version.tagged();
-        Self::Layout(if version.contains('+') { format!("ci/{version}") } else { format!("release/{version}") })
+        Self::Layout(if version.contains('+') {
+            format!("ci/{version}")
+        } else {
+            format!("release/{version}")
+        })
     }
 }
 
@@ -334,7 +435,11 @@ impl FromStr for Origin {
     /// In kinder's order: a text that looks like a version is never a folder.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if let Some(name) = text.strip_prefix(IMAGE) {
-            return if name.is_empty() { Err("add the name of an image after image:".into()) } else { Ok(Self::Image(name.to_owned())) };
+            return if name.is_empty() {
+                Err("add the name of an image after image:".into())
+            } else {
+                Ok(Self::Image(name.to_owned()))
+            };
         }
         if let Some(path) = text.strip_prefix("file://") {
             return Ok(Self::Local(path.into()));
@@ -348,7 +453,9 @@ impl FromStr for Origin {
         }
         match Version::kubernetes(text) {
             Ok(version) => Ok(Self::of_version(&version)),
-            Err(_) if text.trim().is_empty() => Err("name a version, a label, a URL, a folder or a file".into()),
+            Err(_) if text.trim().is_empty() => {
+                Err("name a version, a label, a URL, a folder or a file".into())
+            }
             Err(_) => Ok(Self::Local(text.into())),
         }
     }
@@ -372,14 +479,23 @@ mod tests {
     fn folder(names: &[&str]) -> tempfile::TempDir {
         let dir = tempfile::tempdir().expect("a folder");
         for name in names {
-            std::fs::write(dir.path().join(name), if *name == VERSION { "v1.37.2\n" } else { name }).expect("written");
+            std::fs::write(
+                dir.path().join(name),
+                if *name == VERSION { "v1.37.2\n" } else { name },
+            )
+            .expect("written");
         }
         dir
     }
 
     async fn look(path: &Path, what: What) -> Result<(Option<String>, Vec<String>), String> {
-        let located = locate(&Origin::Local(path.to_owned()), what).await.map_err(|e| e.to_string())?;
-        Ok((located.version, located.files.into_iter().map(|(name, _)| name).collect()))
+        let located = locate(&Origin::Local(path.to_owned()), what)
+            .await
+            .map_err(|e| e.to_string())?;
+        Ok((
+            located.version,
+            located.files.into_iter().map(|(name, _)| name).collect(),
+        ))
     }
 
     #[tokio::test]
@@ -390,61 +506,139 @@ mod tests {
         assert_eq!(version.as_deref(), Some("v1.37.2"));
         assert_eq!(files.len(), 8, "the further image too: {files:?}");
         let (version, files) = look(dir.path(), What::Tars).await.expect("whole");
-        assert_eq!((version, files.len(), files[4].as_str()), (None, 5, "other.tar"));
-        assert_eq!(look(dir.path(), What::Kubelet).await.expect("there").1, ["kubelet"]);
+        assert_eq!(
+            (version, files.len(), files[4].as_str()),
+            (None, 5, "other.tar")
+        );
+        assert_eq!(
+            look(dir.path(), What::Kubelet).await.expect("there").1,
+            ["kubelet"]
+        );
         let few = folder(&["kubeadm", "kube-proxy.tar"]);
         let told = look(few.path(), What::All).await.expect_err("too few");
         assert!(
-            told.contains("it has no kubelet, kubectl, kube-apiserver.tar,") && told.ends_with("kube-scheduler.tar, version"),
+            told.contains("it has no kubelet, kubectl, kube-apiserver.tar,")
+                && told.ends_with("kube-scheduler.tar, version"),
             "{told}"
         );
         let none = folder(&["version", "x"]);
-        assert!(look(none.path(), What::Tars).await.expect_err("none").contains("no *.tar"));
-        assert!(look(&none.path().join("nowhere"), What::Kubeadm).await.expect_err("none").contains("No such file"));
+        assert!(
+            look(none.path(), What::Tars)
+                .await
+                .expect_err("none")
+                .contains("no *.tar")
+        );
+        assert!(
+            look(&none.path().join("nowhere"), What::Kubeadm)
+                .await
+                .expect_err("none")
+                .contains("No such file")
+        );
     }
 
     #[tokio::test]
     async fn one_file_is_what_is_asked_for_and_never_all() {
         let dir = folder(&["mine", "some.tar"]);
-        assert_eq!(look(&dir.path().join("mine"), What::Kubeadm).await.expect("it").1, ["kubeadm"]);
-        assert_eq!(look(&dir.path().join("some.tar"), What::Tars).await.expect("it").1, ["some.tar"]);
-        assert!(look(&dir.path().join("mine"), What::All).await.expect_err("one").contains("a folder is needed"));
+        assert_eq!(
+            look(&dir.path().join("mine"), What::Kubeadm)
+                .await
+                .expect("it")
+                .1,
+            ["kubeadm"]
+        );
+        assert_eq!(
+            look(&dir.path().join("some.tar"), What::Tars)
+                .await
+                .expect("it")
+                .1,
+            ["some.tar"]
+        );
+        assert!(
+            look(&dir.path().join("mine"), What::All)
+                .await
+                .expect_err("one")
+                .contains("a folder is needed")
+        );
     }
 
     #[tokio::test]
     async fn versions_lead_into_the_layout_of_releases() {
-        let located = locate(&"v1.38.0-alpha.0+ab".parse().expect("one"), What::Kubeadm).await.expect("known");
+        let located = locate(&"v1.38.0-alpha.0+ab".parse().expect("one"), What::Kubeadm)
+            .await
+            .expect("known");
         let (_, place) = &located.files[0];
-        let (Place::Url(path), arch) = (place, host::arch()) else { panic!("{place:?}") };
-        assert!(path.ends_with(&format!("/ci/v1.38.0-alpha.0+ab/bin/linux/{arch}/kubeadm")), "{path}");
+        let (Place::Url(path), arch) = (place, host::arch()) else {
+            panic!("{place:?}")
+        };
+        assert!(
+            path.ends_with(&format!("/ci/v1.38.0-alpha.0+ab/bin/linux/{arch}/kubeadm")),
+            "{path}"
+        );
     }
 
     #[test]
     fn versions_stand_for_themselves_and_other_words_are_no_labels() {
-        for (label, want) in
-            [("v1.36.3", "v1.36.3"), ("1.36.3", "v1.36.3"), ("release/v1.36.0", "v1.36.0"), ("ci/v1.37.0-a.1+b", "v1.37.0-a.1+b")]
-        {
+        for (label, want) in [
+            ("v1.36.3", "v1.36.3"),
+            ("1.36.3", "v1.36.3"),
+            ("release/v1.36.0", "v1.36.0"),
+            ("ci/v1.37.0-a.1+b", "v1.37.0-a.1+b"),
+        ] {
             assert_eq!(version_of_label(label).as_deref(), Ok(want), "{label}");
         }
-        for label in ["", "latest", "stable", "beta/x", "ci/", "ci/../x", "./dir", "https://x/y"] {
-            assert!(version_of_label(label).is_err_and(|why| why.contains("is not a label")), "{label}");
+        for label in [
+            "",
+            "latest",
+            "stable",
+            "beta/x",
+            "ci/",
+            "ci/../x",
+            "./dir",
+            "https://x/y",
+        ] {
+            assert!(
+                version_of_label(label).is_err_and(|why| why.contains("is not a label")),
+                "{label}"
+            );
         }
     }
 
     #[test]
     fn a_setting_moves_both_kinds_of_labels() {
         let url = |text: &str| Place::Url(text.to_owned());
-        assert_eq!(Place::of("ci", "latest-1.36.txt", None), url("https://storage.googleapis.com/k8s-release-dev/ci/latest-1.36.txt"));
-        assert_eq!(Place::of("release", "stable.txt", None), url("https://dl.k8s.io/release/stable.txt"));
-        assert_eq!(Place::of("ci", "latest.txt", Some("http://mirror:8080/k8s/")), url("http://mirror:8080/k8s/ci/latest.txt"));
+        assert_eq!(
+            Place::of("ci", "latest-1.36.txt", None),
+            url("https://storage.googleapis.com/k8s-release-dev/ci/latest-1.36.txt")
+        );
+        assert_eq!(
+            Place::of("release", "stable.txt", None),
+            url("https://dl.k8s.io/release/stable.txt")
+        );
+        assert_eq!(
+            Place::of("ci", "latest.txt", Some("http://mirror:8080/k8s/")),
+            url("http://mirror:8080/k8s/ci/latest.txt")
+        );
         for folder in ["/srv/labels", "file:///srv/labels"] {
-            assert_eq!(Place::of("release", "stable.txt", Some(folder)), Place::Folder("/srv/labels/release/stable.txt".into()));
+            assert_eq!(
+                Place::of("release", "stable.txt", Some(folder)),
+                Place::Folder("/srv/labels/release/stable.txt".into())
+            );
         }
-        assert_eq!(tail("http://mirror/k8s/ci/latest.txt"), Some("ci/latest.txt"));
+        assert_eq!(
+            tail("http://mirror/k8s/ci/latest.txt"),
+            Some("ci/latest.txt")
+        );
         // a server with another layout, which the setting does not replace
         assert_eq!(tail("http://server/mine/version"), None);
-        assert_eq!(in_layout(&format!("{CI}/ci/v1.38.0-alpha.0+ab/")).as_deref(), Some("ci/v1.38.0-alpha.0+ab"));
-        assert_eq!(in_layout("http://mirror/k8s/ci/v1.38.0"), None, "a mirror's own layout is not known");
+        assert_eq!(
+            in_layout(&format!("{CI}/ci/v1.38.0-alpha.0+ab/")).as_deref(),
+            Some("ci/v1.38.0-alpha.0+ab")
+        );
+        assert_eq!(
+            in_layout("http://mirror/k8s/ci/v1.38.0"),
+            None,
+            "a mirror's own layout is not known"
+        );
     }
 
     #[test]
@@ -457,11 +651,17 @@ mod tests {
             ("v1.38.0-alpha.0+ab", layout("ci/v1.38.0-alpha.0+ab")),
             ("release/stable-1.36", layout("release/stable-1.36")),
             ("ci/latest", layout("ci/latest")),
-            ("http://m:8080/k8s/", Origin::Url("http://m:8080/k8s".into())),
+            (
+                "http://m:8080/k8s/",
+                Origin::Url("http://m:8080/k8s".into()),
+            ),
             ("file:///srv/ci/x", local("/srv/ci/x")),
             ("./bin/kubeadm", local("./bin/kubeadm")),
             ("v1.37", local("v1.37")),
-            ("image:joinder/node:x", Origin::Image("joinder/node:x".into())),
+            (
+                "image:joinder/node:x",
+                Origin::Image("joinder/node:x".into()),
+            ),
         ] {
             assert_eq!(text.parse(), Ok(want), "{text}");
         }

@@ -66,7 +66,12 @@ pub(crate) struct Parts {
 }
 
 /// Builds the node image into the engine. Temporary objects in the engine are added to `litter`.
-pub(crate) async fn make(job: &Job<'_>, parts: &Parts, dir: &Path, litter: &mut Leftovers) -> Result<(), ImageError> {
+pub(crate) async fn make(
+    job: &Job<'_>,
+    parts: &Parts,
+    dir: &Path,
+    litter: &mut Leftovers,
+) -> Result<(), ImageError> {
     let names = names(job, parts).await?;
     let created = commit_date(&parts.kubernetes);
     let base = rootfs::base(&parts.rootfs)?;
@@ -76,11 +81,33 @@ pub(crate) async fn make(job: &Job<'_>, parts: &Parts, dir: &Path, litter: &mut 
     })
     .await?;
 
-    let only_base = format!("joinder/build:{}-{}", &job.plan.digest[..12], std::process::id());
-    let config = Config { created: created.clone(), labels: engine::labels(), ..Config::default() };
+    let only_base = format!(
+        "joinder/build:{}-{}",
+        &job.plan.digest[..12],
+        std::process::id()
+    );
+    let config = Config {
+        created: created.clone(),
+        labels: engine::labels(),
+        ..Config::default()
+    };
     litter.images.push(only_base.clone());
-    engine::load(job.runtime, job.stop, dir, (&only_base, config, vec![base.clone(), files.clone()])).await?;
-    let store = store(job, &only_base, pod_images(parts, &names), &created, dir, litter).await?;
+    engine::load(
+        job.runtime,
+        job.stop,
+        dir,
+        (&only_base, config, vec![base.clone(), files.clone()]),
+    )
+    .await?;
+    let store = store(
+        job,
+        &only_base,
+        pod_images(parts, &names),
+        &created,
+        dir,
+        litter,
+    )
+    .await?;
     engine::stop_before("put the node image together", job.stop)?;
 
     let binaries = layer("write the node's binaries in", dir, "binaries.tar", {
@@ -89,7 +116,13 @@ pub(crate) async fn make(job: &Job<'_>, parts: &Parts, dir: &Path, litter: &mut 
     })
     .await?;
     let now = Stamp::now().wall.to_string();
-    let labels: Labels = job.plan.labels.clone().into_iter().chain([(CREATED.to_owned(), now.clone())]).collect();
+    let labels: Labels = job
+        .plan
+        .labels
+        .clone()
+        .into_iter()
+        .chain([(CREATED.to_owned(), now.clone())])
+        .collect();
     let config = Config {
         created: now,
         entrypoint: ENTRYPOINT.map(ToOwned::to_owned).into(),
@@ -98,13 +131,26 @@ pub(crate) async fn make(job: &Job<'_>, parts: &Parts, dir: &Path, litter: &mut 
         stop_signal: Some(STOP_SIGNAL.into()),
     };
     // layers that differ between versions come last, so that versions share the others
-    engine::load(job.runtime, job.stop, dir, (&job.plan.tag, config, vec![base, files, binaries, store])).await
+    engine::load(
+        job.runtime,
+        job.stop,
+        dir,
+        (&job.plan.tag, config, vec![base, files, binaries, store]),
+    )
+    .await
 }
 
 async fn names(job: &Job<'_>, parts: &Parts) -> Result<Names, ImageError> {
     let kubeadm = parts.kubernetes.join("kubeadm").display().to_string();
     let version = job.plan.kubernetes.tagged();
-    let argv = [kubeadm.as_str(), "config", "images", "list", "--kubernetes-version", &version];
+    let argv = [
+        kubeadm.as_str(),
+        "config",
+        "images",
+        "list",
+        "--kubernetes-version",
+        &version,
+    ];
     let list = run(&Task::new("ask kubeadm for its images", &argv), job.stop).await?;
     Names::read(&list, &job.plan.etcd)
 }
@@ -141,7 +187,14 @@ fn files(layer: &mut LayerWriter, parts: &Parts) -> io::Result<()> {
     ] {
         layer.only_dir(dir)?;
     }
-    for dir in ["kind/bin", "kind/images", "kind/manifests", "kind/systemd", "kinder/patches", "kinder/upgrade"] {
+    for dir in [
+        "kind/bin",
+        "kind/images",
+        "kind/manifests",
+        "kind/systemd",
+        "kinder/patches",
+        "kinder/upgrade",
+    ] {
         layer.dir(dir)?;
     }
     for (path, mode, text) in NODE_FILES {
@@ -154,18 +207,34 @@ fn files(layer: &mut LayerWriter, parts: &Parts) -> io::Result<()> {
     for unit in MASKED {
         layer.link(&format!("etc/systemd/system/{unit}"), "/dev/null")?;
     }
-    layer.link("etc/systemd/system/default.target", "/usr/lib/systemd/system/multi-user.target")?;
-    for (name, folder) in Component::Containerd.binaries().map(|name| (name, &parts.containerd)).chain([("crictl", &parts.crictl)]) {
+    layer.link(
+        "etc/systemd/system/default.target",
+        "/usr/lib/systemd/system/multi-user.target",
+    )?;
+    for (name, folder) in Component::Containerd
+        .binaries()
+        .map(|name| (name, &parts.containerd))
+        .chain([("crictl", &parts.crictl)])
+    {
         layer.copy(&format!("usr/bin/{name}"), 0o755, &folder.join(name))?;
     }
     Ok(())
 }
 
 /// Files that depend on the versions of Kubernetes and etcd.
-fn binaries(layer: &mut LayerWriter, parts: &Parts, names: &Names, version: &str) -> io::Result<()> {
+fn binaries(
+    layer: &mut LayerWriter,
+    parts: &Parts,
+    names: &Names,
+    version: &str,
+) -> io::Result<()> {
     layer.bytes("kind/version", 0o644, format!("{version}\n").as_bytes())?;
     for name in NODE_BINARIES {
-        layer.copy(&format!("usr/bin/{name}"), 0o755, &parts.kubernetes.join(name))?;
+        layer.copy(
+            &format!("usr/bin/{name}"),
+            0o755,
+            &parts.kubernetes.join(name),
+        )?;
         layer.link(&format!("kind/bin/{name}"), &format!("/usr/bin/{name}"))?;
     }
     for name in ETCD_BINARIES {
@@ -174,7 +243,13 @@ fn binaries(layer: &mut LayerWriter, parts: &Parts, names: &Names, version: &str
             layer.copy(&format!("usr/bin/{name}"), 0o755, &file)?;
         }
     }
-    layer.bytes("etc/containerd/config.toml", 0o644, CONTAINERD_CONFIG.replace("@PAUSE@", names.of("pause")).as_bytes())
+    layer.bytes(
+        "etc/containerd/config.toml",
+        0o644,
+        CONTAINERD_CONFIG
+            .replace("@PAUSE@", names.of("pause"))
+            .as_bytes(),
+    )
 }
 
 /// Unpacks images in a container of the image `bare` and creates the store's layer in `dir`.
@@ -186,7 +261,11 @@ async fn store(
     dir: &Path,
     litter: &mut Leftovers,
 ) -> Result<Layer, ImageError> {
-    let name = format!("joinder-build-{}-{}", &job.plan.digest[..8], std::process::id());
+    let name = format!(
+        "joinder-build-{}-{}",
+        &job.plan.digest[..8],
+        std::process::id()
+    );
     let op = "unpack component images";
     start(job, &name, bare, litter).await?;
     for (i, image) in images.into_iter().enumerate() {
@@ -198,16 +277,25 @@ async fn store(
     job.runtime.stop(&name, ENDS).await.doing(op)?;
     match job.runtime.container(&name).await.doing(op)?.exit_code {
         Some(0) | None => carry(job, &name, dir).await,
-        Some(code) => Err(ImageError::Other(format!("cannot {op}: it ended with exit code {code}"))),
+        Some(code) => Err(ImageError::Other(format!(
+            "cannot {op}: it ended with exit code {code}"
+        ))),
     }
 }
 
 /// Starts a container of `image` that runs containerd, and waits until containerd answers.
-async fn start(&Job { runtime, stop, .. }: &Job<'_>, name: &str, image: &str, litter: &mut Leftovers) -> Result<(), ImageError> {
+async fn start(
+    &Job { runtime, stop, .. }: &Job<'_>,
+    name: &str,
+    image: &str,
+    litter: &mut Leftovers,
+) -> Result<(), ImageError> {
     let spec = ContainerSpec {
         name: name.to_owned(),
         image: image.to_owned(),
-        entrypoint: ["containerd", "--config", IMPORT_CONFIG].map(str::to_owned).into(),
+        entrypoint: ["containerd", "--config", IMPORT_CONFIG]
+            .map(str::to_owned)
+            .into(),
         labels: engine::labels(),
         // containerd mounts each layer to unpack it, which the engine does not allow by default
         capabilities: vec!["SYS_ADMIN".into()],
@@ -220,24 +308,42 @@ async fn start(&Job { runtime, stop, .. }: &Job<'_>, name: &str, image: &str, li
     let op = "start containerd in a build container";
     litter.containers.push(name.to_owned());
     runtime.create(&spec).await.doing(op)?;
-    let config = Tar::of_file(IMPORT_CONFIG, 0o644, IMPORT.as_bytes()).on("pack files for", Path::new(IMPORT_CONFIG))?;
+    let config = Tar::of_file(IMPORT_CONFIG, 0o644, IMPORT.as_bytes())
+        .on("pack files for", Path::new(IMPORT_CONFIG))?;
     runtime.put(name, config).await.doing(op)?;
     runtime.start(name).await.doing(op)?;
-    let patience = Patience { limit: STARTS, every: EVERY, stop: stop.soft.clone() };
+    let patience = Patience {
+        limit: STARTS,
+        every: EVERY,
+        stop: stop.soft.clone(),
+    };
     let look = || async {
         match engine::exec(runtime, name, &["ctr", "version"]).await {
             Ok((0, _)) => Attempt::Done(()),
             Ok((_, said)) => Attempt::NotYet(said.trim().to_owned()),
             Err(e) => match runtime.container(name).await {
-                Ok(c) if c.state == "exited" => Attempt::Never(runtime.logs(name, 10).await.unwrap_or_else(|_| e.to_string())),
+                Ok(c) if c.state == "exited" => Attempt::Never(
+                    runtime
+                        .logs(name, 10)
+                        .await
+                        .unwrap_or_else(|_| e.to_string()),
+                ),
                 _ => Attempt::NotYet(e.to_string()),
             },
         }
     };
-    wait("containerd answers in the build container", &patience, look).await.map_err(|source| ImageError::Wait { op, source })
+    wait("containerd answers in the build container", &patience, look)
+        .await
+        .map_err(|source| ImageError::Wait { op, source })
 }
 
-async fn import(job: &Job<'_>, container: &str, image: PodImage, created: &str, path: &Path) -> Result<(), ImageError> {
+async fn import(
+    job: &Job<'_>,
+    container: &str,
+    image: PodImage,
+    created: &str,
+    path: &Path,
+) -> Result<(), ImageError> {
     let op = "unpack component images";
     let (file, created, what) = (path.to_owned(), created.to_owned(), image.name.clone());
     let files = blocking(move || {
@@ -252,8 +358,18 @@ async fn import(job: &Job<'_>, container: &str, image: PodImage, created: &str, 
     })
     .await?;
     job.runtime.put(container, files).await.doing(op)?;
-    let argv = ["ctr", "--namespace", "k8s.io", "images", "import", "--local", "/var/lib/image.tar"];
-    let (code, said) = engine::exec(job.runtime, container, &argv).await.doing(op)?;
+    let argv = [
+        "ctr",
+        "--namespace",
+        "k8s.io",
+        "images",
+        "import",
+        "--local",
+        "/var/lib/image.tar",
+    ];
+    let (code, said) = engine::exec(job.runtime, container, &argv)
+        .await
+        .doing(op)?;
     if code == 0 {
         return Ok(());
     }
@@ -270,7 +386,10 @@ async fn carry(job: &Job<'_>, name: &str, dir: &Path) -> Result<Layer, ImageErro
     let op = "read the unpacked images from the build container";
     let path = dir.join("containerd.tar");
     let mut file = BufWriter::with_capacity(1 << 20, File::create(&path).on(op, &path)?);
-    job.runtime.get(name, "/var/lib/containerd", &mut file).await.doing(op)?;
+    job.runtime
+        .get(name, "/var/lib/containerd", &mut file)
+        .await
+        .doing(op)?;
     file.flush().on(op, &path)?;
     let to = dir.join("store.tar");
     blocking(move || repack(&path, &to).on(op, &path)).await
@@ -279,7 +398,11 @@ async fn carry(job: &Job<'_>, name: &str, dir: &Path) -> Result<Layer, ImageErro
 fn repack(from: &Path, to: &Path) -> io::Result<Layer> {
     let mut layer = LayerWriter::create(to, Packing::Plain)?;
     layer.dir(STORE)?;
-    for part in KEPT.iter().filter_map(|k| k.rsplit_once('/')).map(|(dir, _)| dir) {
+    for part in KEPT
+        .iter()
+        .filter_map(|k| k.rsplit_once('/'))
+        .map(|(dir, _)| dir)
+    {
         layer.dir(&format!("{STORE}/{part}"))?;
     }
     let mut archive = tar::Archive::new(BufReader::with_capacity(1 << 20, File::open(from)?));
@@ -303,16 +426,30 @@ struct Names(Vec<String>);
 impl Names {
     /// Parses kubeadm's list; etcd's tag is replaced with the version that is really in the image.
     fn read(list: &str, etcd: &Version) -> Result<Self, ImageError> {
-        let lines = list.lines().map(str::trim).filter(|line| !line.contains(' ')).filter_map(|line| line.rsplit_once(':'));
+        let lines = list
+            .lines()
+            .map(str::trim)
+            .filter(|line| !line.contains(' '))
+            .filter_map(|line| line.rsplit_once(':'));
         let name = |(repository, tag): (&str, &str)| match repository.rsplit('/').next() {
             Some("etcd") => format!("{repository}:{}-0", etcd.in_image_tag()),
             _ => format!("{repository}:{tag}"),
         };
         let this = Self(lines.map(name).collect());
-        for component in ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "coredns", "pause", "etcd"] {
+        for component in [
+            "kube-apiserver",
+            "kube-controller-manager",
+            "kube-scheduler",
+            "kube-proxy",
+            "coredns",
+            "pause",
+            "etcd",
+        ] {
             if this.of(component).is_empty() {
                 let why = format!("it names no image for {component}; it said {list:?}");
-                return Err(ImageError::Other(format!("cannot read `kubeadm config images list`: {why}")));
+                return Err(ImageError::Other(format!(
+                    "cannot read `kubeadm config images list`: {why}"
+                )));
             }
         }
         Ok(this)
@@ -320,7 +457,11 @@ impl Names {
 
     /// The name of a component's image; empty if the list has none.
     fn of(&self, component: &str) -> &str {
-        let is_it = |name: &&String| name.rsplit_once(':').and_then(|(repository, _)| repository.rsplit('/').next()) == Some(component);
+        let is_it = |name: &&String| {
+            name.rsplit_once(':')
+                .and_then(|(repository, _)| repository.rsplit('/').next())
+                == Some(component)
+        };
         self.0.iter().find(is_it).map_or("", String::as_str)
     }
 }
@@ -340,21 +481,51 @@ struct PodImage {
 /// All component images.
 fn pod_images(parts: &Parts, names: &Names) -> Vec<PodImage> {
     let binary = |dir: &Path, name: &str| (format!("usr/local/bin/{name}"), dir.join(name));
-    let plain = |component: &str, files| PodImage { name: names.of(component).to_owned(), tree: None, files, entrypoint: Vec::new() };
-    let mut list: Vec<PodImage> = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"]
-        .into_iter()
-        .map(|name| plain(name, vec![binary(&parts.kubernetes, name)]))
-        .collect();
+    let plain = |component: &str, files| PodImage {
+        name: names.of(component).to_owned(),
+        tree: None,
+        files,
+        entrypoint: Vec::new(),
+    };
+    let mut list: Vec<PodImage> = [
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kube-scheduler",
+        "kube-proxy",
+    ]
+    .into_iter()
+    .map(|name| plain(name, vec![binary(&parts.kubernetes, name)]))
+    .collect();
     if let Some(proxy) = list.last_mut() {
         proxy.tree = Some(parts.rootfs.join("kube-proxy"));
     }
-    let etcd = ["etcd", "etcdctl", "etcdutl"].into_iter().filter(|name| parts.etcd.join(name).exists());
-    list.push(plain("etcd", etcd.map(|name| binary(&parts.etcd, name)).collect()));
-    let coredns = plain("coredns", vec![("coredns".into(), parts.coredns.join("coredns"))]);
-    list.push(PodImage { entrypoint: vec!["/coredns".into()], ..coredns });
+    let etcd = ["etcd", "etcdctl", "etcdutl"]
+        .into_iter()
+        .filter(|name| parts.etcd.join(name).exists());
+    list.push(plain(
+        "etcd",
+        etcd.map(|name| binary(&parts.etcd, name)).collect(),
+    ));
+    let coredns = plain(
+        "coredns",
+        vec![("coredns".into(), parts.coredns.join("coredns"))],
+    );
+    list.push(PodImage {
+        entrypoint: vec!["/coredns".into()],
+        ..coredns
+    });
     // arguments are added after the entry point: `-v` has to reach the program that supports it
-    let pause = plain("pause", vec![("pause".into(), parts.pause.join("pause")), ("catatonit".into(), parts.rootfs.join("pause"))]);
-    list.push(PodImage { entrypoint: vec!["/pause".into()], ..pause });
+    let pause = plain(
+        "pause",
+        vec![
+            ("pause".into(), parts.pause.join("pause")),
+            ("catatonit".into(), parts.rootfs.join("pause")),
+        ],
+    );
+    list.push(PodImage {
+        entrypoint: vec!["/pause".into()],
+        ..pause
+    });
     list
 }
 
@@ -372,7 +543,11 @@ fn write_pod_image(component: &PodImage, created: &str, path: &Path) -> Result<(
             }
             layer.copy(inside, 0o755, file)?;
         }
-        let config = Config { created: created.to_owned(), entrypoint: component.entrypoint.clone(), ..Config::default() };
+        let config = Config {
+            created: created.to_owned(),
+            entrypoint: component.entrypoint.clone(),
+            ..Config::default()
+        };
         write_archive(path, &component.name, &config, &[layer.finish()?])?;
         std::fs::remove_file(layer_path)
     };
@@ -398,17 +573,32 @@ mod tests {
             from.file(path, 0o755, path.as_bytes()).expect("added");
         }
         let tar = dir.path().join("from.tar");
-        std::fs::write(&tar, from.finish().and_then(Tar::read).expect("finished")).expect("written");
+        std::fs::write(&tar, from.finish().and_then(Tar::read).expect("finished"))
+            .expect("written");
         let layer = repack(&tar, &dir.path().join("store.tar")).expect("repacked");
         let mut archive = tar::Archive::new(File::open(layer.file).expect("there"));
-        let paths: Vec<String> =
-            archive.entries().expect("a tar").map(|e| e.expect("an entry").path().expect("a path").display().to_string()).collect();
+        let paths: Vec<String> = archive
+            .entries()
+            .expect("a tar")
+            .map(|e| {
+                e.expect("an entry")
+                    .path()
+                    .expect("a path")
+                    .display()
+                    .to_string()
+            })
+            .collect();
         let has = |part: &str| paths.iter().any(|p| p.contains(part));
         assert!(
-            has("kind/store/io.containerd.metadata.v1.bolt/meta.db") && has("snapshots/1/fs/pause") && has("blobs/sha256/ab"),
+            has("kind/store/io.containerd.metadata.v1.bolt/meta.db")
+                && has("snapshots/1/fs/pause")
+                && has("blobs/sha256/ab"),
             "{paths:?}"
         );
-        assert!(has("overlayfs/metadata.db") && !has("ingest") && !has("tmpmounts"), "{paths:?}");
+        assert!(
+            has("overlayfs/metadata.db") && !has("ingest") && !has("tmpmounts"),
+            "{paths:?}"
+        );
         assert!(!tar.exists());
     }
 
@@ -428,18 +618,53 @@ mod tests {
 
     #[test]
     fn pause_gets_its_arguments_itself() {
-        let [rootfs, kubernetes, etcd_dir, coredns, crictl, containerd, pause] = ["r", "k", "e", "c", "t", "d", "p"].map(PathBuf::from);
-        let parts = Parts { rootfs, kubernetes, etcd: etcd_dir, coredns, crictl, containerd, pause };
-        let all = pod_images(&parts, &Names::read(LIST, &etcd("3.6.16")).expect("all there"));
-        let pause = all.iter().find(|component| component.name.contains("pause")).expect("there");
+        let [
+            rootfs,
+            kubernetes,
+            etcd_dir,
+            coredns,
+            crictl,
+            containerd,
+            pause,
+        ] = ["r", "k", "e", "c", "t", "d", "p"].map(PathBuf::from);
+        let parts = Parts {
+            rootfs,
+            kubernetes,
+            etcd: etcd_dir,
+            coredns,
+            crictl,
+            containerd,
+            pause,
+        };
+        let all = pod_images(
+            &parts,
+            &Names::read(LIST, &etcd("3.6.16")).expect("all there"),
+        );
+        let pause = all
+            .iter()
+            .find(|component| component.name.contains("pause"))
+            .expect("there");
         // an option in the entry point would come before `-v`
         assert_eq!(pause.entrypoint, ["/pause"]);
-        assert_eq!(pause.files, [("pause".into(), PathBuf::from("p/pause")), ("catatonit".into(), PathBuf::from("r/pause"))]);
+        assert_eq!(
+            pause.files,
+            [
+                ("pause".into(), PathBuf::from("p/pause")),
+                ("catatonit".into(), PathBuf::from("r/pause"))
+            ]
+        );
     }
 
     #[test]
     fn a_list_without_an_image_is_an_error_that_names_it() {
-        let error = Names::read("W1 some warning: x\nexample.com/kube-apiserver:v1\n", &etcd("3.6.16")).expect_err("too short");
-        assert!(error.to_string().contains("kube-controller-manager"), "{error}");
+        let error = Names::read(
+            "W1 some warning: x\nexample.com/kube-apiserver:v1\n",
+            &etcd("3.6.16"),
+        )
+        .expect_err("too short");
+        assert!(
+            error.to_string().contains("kube-controller-manager"),
+            "{error}"
+        );
     }
 }

@@ -7,7 +7,9 @@ use std::str::FromStr;
 use sha2::{Digest, Sha256};
 
 use super::contents;
-use super::default_versions::{CONTAINERD, COREDNS, COREDNS_FOR, CRICTL, DEBIAN, ETCD, KUBERNETES, NODE, NODE_NAME};
+use super::default_versions::{
+    CONTAINERD, COREDNS, COREDNS_FOR, CRICTL, DEBIAN, ETCD, KUBERNETES, NODE, NODE_NAME,
+};
 use super::dir;
 use super::embedded::{CONTAINERD_CONFIG, GO_MOD, IMPORT, NODE_FILES, PAUSE, pinned};
 use super::error::ImageError;
@@ -32,15 +34,20 @@ impl FromStr for Source {
     /// A path contains a slash or begins with `dir:` or `path:`; anything else is a version, optionally after `go:`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
-        Ok(if let Some(path) = text.strip_prefix("dir:").or_else(|| text.strip_prefix("path:")) {
-            Self::Dir(path.into())
-        } else if let Some(version) = text.strip_prefix("go:") {
-            Self::Go(version.into())
-        } else if text.contains('/') || text == "." || text == ".." {
-            Self::Dir(text.into())
-        } else {
-            Self::Go(text.into())
-        })
+        Ok(
+            if let Some(path) = text
+                .strip_prefix("dir:")
+                .or_else(|| text.strip_prefix("path:"))
+            {
+                Self::Dir(path.into())
+            } else if let Some(version) = text.strip_prefix("go:") {
+                Self::Go(version.into())
+            } else if text.contains('/') || text == "." || text == ".." {
+                Self::Dir(text.into())
+            } else {
+                Self::Go(text.into())
+            },
+        )
     }
 }
 
@@ -101,7 +108,12 @@ impl ImagePlan {
     ///
     /// # Errors
     /// [`ImageError::Version`], also for an invalid tag; [`ImageError::Other`] with everything that is wrong with a folder.
-    pub fn new(kubernetes: &Source, etcd: &Source, tag: Option<&str>, mirror: Option<String>) -> Result<Self, ImageError> {
+    pub fn new(
+        kubernetes: &Source,
+        etcd: &Source,
+        tag: Option<&str>,
+        mirror: Option<String>,
+    ) -> Result<Self, ImageError> {
         let crictl = Version::parse("crictl version", CRICTL, CRICTL)?;
         let containerd = Version::parse("containerd version", CONTAINERD, CONTAINERD)?;
         let (kubernetes, kubernetes_stage) = version_and_stage(Component::Kubernetes, kubernetes)?;
@@ -117,7 +129,11 @@ impl ImagePlan {
             go_stage(Component::Containerd, &containerd)?,
             pause_stage(),
         ];
-        let usual = format!("{NODE_NAME}:v{}-etcd{}", kubernetes.in_image_tag(), etcd.in_image_tag());
+        let usual = format!(
+            "{NODE_NAME}:v{}-etcd{}",
+            kubernetes.in_image_tag(),
+            etcd.in_image_tag()
+        );
         let tag = tag.map_or(Ok(usual), full_name)?;
         let digest = node_digest(&stages, &kubernetes, &etcd);
         let labels = label::of([
@@ -126,19 +142,34 @@ impl ImagePlan {
             (label::ETCD, &etcd.to_string()),
             (label::PLAN, &digest),
         ]);
-        Ok(Self { kubernetes, etcd, coredns, tag, stages, digest, labels, mirror })
+        Ok(Self {
+            kubernetes,
+            etcd,
+            coredns,
+            tag,
+            stages,
+            digest,
+            labels,
+            mirror,
+        })
     }
 }
 
 /// The version of CoreDNS that this version of kubeadm uses, if known; otherwise the default.
 fn coredns_for(kubernetes: &Version) -> Result<Version, ImageError> {
     let minor = kubernetes.minor_version().to_string();
-    let known = COREDNS_FOR.iter().find(|(of, _)| *of == minor).map_or(COREDNS, |(_, coredns)| coredns);
+    let known = COREDNS_FOR
+        .iter()
+        .find(|(of, _)| *of == minor)
+        .map_or(COREDNS, |(_, coredns)| coredns);
     Version::parse("CoreDNS version", known, COREDNS)
 }
 
 /// Finds the version of Kubernetes or etcd that `source` means, and the build stage that makes its programs.
-pub(super) fn version_and_stage(component: Component, source: &Source) -> Result<(Version, Stage), ImageError> {
+pub(super) fn version_and_stage(
+    component: Component,
+    source: &Source,
+) -> Result<(Version, Stage), ImageError> {
     let (what, like, wanted) = match component {
         Component::Etcd => ("etcd version", ETCD, &dir::ETCD),
         _ => ("Kubernetes version", KUBERNETES, &dir::KUBERNETES),
@@ -154,13 +185,38 @@ pub(super) fn version_and_stage(component: Component, source: &Source) -> Result
                 Some(folder) if component == Component::Etcd && path.is_file() => folder,
                 _ => path,
             };
-            let found = dir::look(wanted, if folder.as_os_str().is_empty() { Path::new(".") } else { folder })?;
+            let found = dir::look(
+                wanted,
+                if folder.as_os_str().is_empty() {
+                    Path::new(".")
+                } else {
+                    folder
+                },
+            )?;
             let name = component.name();
             let mut parts = vec!["dir", name];
-            parts.extend(found.digests.iter().flat_map(|(name, digest)| [name.as_str(), digest.as_str()]));
-            let what = format!("{name} {} from {}", found.version.tagged(), found.path.display());
+            parts.extend(
+                found
+                    .digests
+                    .iter()
+                    .flat_map(|(name, digest)| [name.as_str(), digest.as_str()]),
+            );
+            let what = format!(
+                "{name} {} from {}",
+                found.version.tagged(),
+                found.path.display()
+            );
             let recipe = Recipe::Modules(component, found.version.clone());
-            Ok((found.version, Stage { name, key: key(&parts), what, taken: Some(found.path), recipe }))
+            Ok((
+                found.version,
+                Stage {
+                    name,
+                    key: key(&parts),
+                    what,
+                    taken: Some(found.path),
+                    recipe,
+                },
+            ))
         }
     }
 }
@@ -169,7 +225,10 @@ fn rootfs_stage(mirror: String) -> Stage {
     Stage {
         name: "rootfs",
         key: key(&["rootfs", &rootfs::inputs(), DEBIAN, host::arch()]),
-        what: format!("Debian {DEBIAN} by debootstrap with {} packages beyond the minimum", rootfs::PACKAGES.len()),
+        what: format!(
+            "Debian {DEBIAN} by debootstrap with {} packages beyond the minimum",
+            rootfs::PACKAGES.len()
+        ),
         taken: None,
         recipe: Recipe::Rootfs(mirror),
     }
@@ -179,7 +238,10 @@ fn pause_stage() -> Stage {
     let sources = PAUSE.iter().flat_map(|(name, text)| [*name, *text]);
     Stage {
         name: "pause",
-        key: key(&["pause", host::arch()].into_iter().chain(sources).collect::<Vec<_>>()),
+        key: key(&["pause", host::arch()]
+            .into_iter()
+            .chain(sources)
+            .collect::<Vec<_>>()),
         what: "joinder's own program, which runs Debian's catatonit".into(),
         taken: None,
         recipe: Recipe::Pause,
@@ -190,23 +252,66 @@ fn go_stage(component: Component, version: &Version) -> Result<Stage, ImageError
     let (name, at) = (component.name(), version.tagged());
     // the date is determined by the version, so a placeholder is enough for the key
     let flags = component.linker_flags(version, "DATE");
-    let packages: Vec<&str> = component.packages().iter().copied().zip(component.binaries()).flat_map(|(of, name)| [of, name]).collect();
+    let packages: Vec<&str> = component
+        .packages()
+        .iter()
+        .copied()
+        .zip(component.binaries())
+        .flat_map(|(of, name)| [of, name])
+        .collect();
     let (files, sums) = match pinned(name, &at)? {
         Some((go_mod, go_sum)) => (key(&[&go_mod, &go_sum]), "sums pinned"),
         // the release may require another version of Go than the machine's
         None => (key(&[GO_MOD, ".go-version"]), "sums from the module proxy"),
     };
-    let server = if component == Component::Kubernetes { "the release server, else from " } else { "" };
-    let what = format!("{} {at} from {server}Go modules, {sums}", component.modules()[0]);
-    let key = key(&["go", name, &at, host::arch(), &flags, &packages.join(","), &files]);
-    Ok(Stage { name, key, what, taken: None, recipe: Recipe::Modules(component, version.clone()) })
+    let server = if component == Component::Kubernetes {
+        "the release server, else from "
+    } else {
+        ""
+    };
+    let what = format!(
+        "{} {at} from {server}Go modules, {sums}",
+        component.modules()[0]
+    );
+    let key = key(&[
+        "go",
+        name,
+        &at,
+        host::arch(),
+        &flags,
+        &packages.join(","),
+        &files,
+    ]);
+    Ok(Stage {
+        name,
+        key,
+        what,
+        taken: None,
+        recipe: Recipe::Modules(component, version.clone()),
+    })
 }
 
 fn node_digest(stages: &[Stage], kubernetes: &Version, etcd: &Version) -> String {
-    let mut parts =
-        ["node", &contents::inputs(), CONTAINERD_CONFIG, IMPORT, &kubernetes.tagged(), &etcd.to_string()].map(str::to_owned).to_vec();
-    parts.extend(stages.iter().flat_map(|stage| [stage.name.to_owned(), stage.key.clone()]));
-    parts.extend(NODE_FILES.iter().flat_map(|(path, mode, text)| [(*path).to_owned(), mode.to_string(), (*text).to_owned()]));
+    let mut parts = [
+        "node",
+        &contents::inputs(),
+        CONTAINERD_CONFIG,
+        IMPORT,
+        &kubernetes.tagged(),
+        &etcd.to_string(),
+    ]
+    .map(str::to_owned)
+    .to_vec();
+    parts.extend(
+        stages
+            .iter()
+            .flat_map(|stage| [stage.name.to_owned(), stage.key.clone()]),
+    );
+    parts.extend(
+        NODE_FILES.iter().flat_map(|(path, mode, text)| {
+            [(*path).to_owned(), mode.to_string(), (*text).to_owned()]
+        }),
+    );
     key(&parts)
 }
 
@@ -227,11 +332,17 @@ pub(super) fn full_name(name: &str) -> Result<String, ImageError> {
         _ => (name, "latest"),
     };
     let letter = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
-    let part = |p: &str| p.starts_with(letter) && p.ends_with(letter) && p.chars().all(|c| letter(c) || "._-:".contains(c));
+    let part = |p: &str| {
+        p.starts_with(letter)
+            && p.ends_with(letter)
+            && p.chars().all(|c| letter(c) || "._-:".contains(c))
+    };
     let good_tag = !tag.is_empty()
         && tag.len() <= 128
         && !tag.starts_with(['.', '-'])
-        && tag.bytes().all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b));
+        && tag
+            .bytes()
+            .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b));
     if good_tag && repository.split('/').all(part) {
         Ok(format!("{repository}:{tag}"))
     } else {
@@ -249,15 +360,38 @@ impl fmt::Display for ImagePlan {
         writeln!(f, "node image       {} ({})", self.tag, host::arch())?;
         writeln!(f, "stages")?;
         for stage in &self.stages {
-            writeln!(f, "  {:<14} {}  {}", stage.name, &stage.key[..12], stage.what)?;
+            writeln!(
+                f,
+                "  {:<14} {}  {}",
+                stage.name,
+                &stage.key[..12],
+                stage.what
+            )?;
         }
-        writeln!(f, "component images, named as `kubeadm config images list` says")?;
-        for name in ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"] {
+        writeln!(
+            f,
+            "component images, named as `kubeadm config images list` says"
+        )?;
+        for name in [
+            "kube-apiserver",
+            "kube-controller-manager",
+            "kube-scheduler",
+            "kube-proxy",
+        ] {
             writeln!(f, "  {name:<24} {}", self.kubernetes.tagged())?;
         }
         writeln!(f, "  {:<24} {}-0", "etcd", self.etcd)?;
-        writeln!(f, "  {:<24} {} under kubeadm's tag", "coredns", self.coredns.tagged())?;
-        writeln!(f, "  {:<24} joinder's, with Debian's catatonit, under kubeadm's tag", "pause")?;
+        writeln!(
+            f,
+            "  {:<24} {} under kubeadm's tag",
+            "coredns",
+            self.coredns.tagged()
+        )?;
+        writeln!(
+            f,
+            "  {:<24} joinder's, with Debian's catatonit, under kubeadm's tag",
+            "pause"
+        )?;
         writeln!(f, "labels")?;
         for (name, value) in &self.labels {
             writeln!(f, "  {name}={value}")?;
@@ -271,21 +405,44 @@ mod tests {
     use super::*;
 
     fn plan(kubernetes: &str, etcd: &str) -> ImagePlan {
-        ImagePlan::new(&Source::Go(kubernetes.into()), &Source::Go(etcd.into()), None, None).expect("resolved")
+        ImagePlan::new(
+            &Source::Go(kubernetes.into()),
+            &Source::Go(etcd.into()),
+            None,
+            None,
+        )
+        .expect("resolved")
     }
 
     #[test]
     fn keys_change_exactly_where_the_input_does() {
         let base = plan("v1.36.3", "3.6.16");
-        assert_eq!(base, plan("1.36.3", "v3.6.16"), "the leading v makes no difference");
+        assert_eq!(
+            base,
+            plan("1.36.3", "v3.6.16"),
+            "the leading v makes no difference"
+        );
         let changed = |other: &ImagePlan| -> Vec<&str> {
-            base.stages.iter().zip(&other.stages).filter(|(a, b)| a.key != b.key).map(|(a, _)| a.name).collect()
+            base.stages
+                .iter()
+                .zip(&other.stages)
+                .filter(|(a, b)| a.key != b.key)
+                .map(|(a, _)| a.name)
+                .collect()
         };
         let (kubernetes, etcd) = (plan("v1.37.2", "3.6.16"), plan("v1.36.3", "3.7.3"));
-        assert_eq!(changed(&kubernetes), ["kubernetes", "coredns"], "kubeadm 1.37 uses another CoreDNS");
+        assert_eq!(
+            changed(&kubernetes),
+            ["kubernetes", "coredns"],
+            "kubeadm 1.37 uses another CoreDNS"
+        );
         assert_eq!(changed(&plan("v1.36.1", "3.6.16")), ["kubernetes"]);
         assert_eq!(changed(&etcd), ["etcd"]);
-        assert!(base.digest != kubernetes.digest && base.digest != etcd.digest && kubernetes.digest != etcd.digest);
+        assert!(
+            base.digest != kubernetes.digest
+                && base.digest != etcd.digest
+                && kubernetes.digest != etcd.digest
+        );
     }
 
     #[test]
@@ -296,7 +453,12 @@ mod tests {
         assert_eq!(plan.labels[label::ETCD], "3.6.16");
         assert_eq!(plan.labels[label::PLAN], plan.digest);
         let text = plan.to_string();
-        assert!(plan.stages.iter().all(|stage| text.contains(&stage.key[..12])), "{text}");
+        assert!(
+            plan.stages
+                .iter()
+                .all(|stage| text.contains(&stage.key[..12])),
+            "{text}"
+        );
         assert!(
             text.contains("k8s.io/kubernetes v1.36.3 from the release server, else from Go modules, sums pinned")
                 && text.contains("3.6.16-0"),
@@ -306,7 +468,14 @@ mod tests {
 
     #[test]
     fn another_name_does_not_change_what_is_inside() {
-        let named = |tag: &str| ImagePlan::new(&Source::Go(KUBERNETES.into()), &Source::Go(ETCD.into()), Some(tag), None);
+        let named = |tag: &str| {
+            ImagePlan::new(
+                &Source::Go(KUBERNETES.into()),
+                &Source::Go(ETCD.into()),
+                Some(tag),
+                None,
+            )
+        };
         let plan = named("host:5000/my/node").expect("a name");
         assert_eq!(plan.tag, "host:5000/my/node:latest");
         assert_eq!(plan.digest, self::plan(KUBERNETES, ETCD).digest);

@@ -39,8 +39,18 @@ pub struct ImageProvider<'a> {
 
 impl<'a> ImageProvider<'a> {
     /// With the user's list of published images and cache folder.
-    pub fn new(runtime: &'a dyn Runtime, stop: &'a Stop, say: &'a Say<'a>) -> Result<Self, ImageError> {
-        Ok(Self { runtime, published: Published::load()?, cache: env::cache_dir(), stop, say })
+    pub fn new(
+        runtime: &'a dyn Runtime,
+        stop: &'a Stop,
+        say: &'a Say<'a>,
+    ) -> Result<Self, ImageError> {
+        Ok(Self {
+            runtime,
+            published: Published::load()?,
+            cache: env::cache_dir(),
+            stop,
+            say,
+        })
     }
 
     /// An image by name or id. The engine pulls it if it is missing.
@@ -49,11 +59,23 @@ impl<'a> ImageProvider<'a> {
     }
 
     /// A node image. `kubernetes` is an exact or a minor version. Default for `etcd`: whichever the image has.
-    pub async fn node_image(&self, kubernetes: Option<&str>, etcd: Option<&str>) -> Result<Image, ImageError> {
+    pub async fn node_image(
+        &self,
+        kubernetes: Option<&str>,
+        etcd: Option<&str>,
+    ) -> Result<Image, ImageError> {
         let wanted = kubernetes.map(VersionRequest::parse).transpose()?;
-        let Some(etcd) = etcd.map(Version::etcd).transpose()? else { return self.with_kubernetes(wanted.as_ref()).await };
+        let Some(etcd) = etcd.map(Version::etcd).transpose()? else {
+            return self.with_kubernetes(wanted.as_ref()).await;
+        };
 
-        if let Some(image) = find::built_node_image(self.runtime, &wanted.clone().unwrap_or_default(), Some(&etcd)).await? {
+        if let Some(image) = find::built_node_image(
+            self.runtime,
+            &wanted.clone().unwrap_or_default(),
+            Some(&etcd),
+        )
+        .await?
+        {
             return Ok(image);
         }
         let base = self.with_kubernetes(wanted.as_ref()).await?;
@@ -67,13 +89,18 @@ impl<'a> ImageProvider<'a> {
             Err(error @ ImageError::Missing { .. }) => {
                 self.announce_compiling(&error);
                 let etcd = build::kubeadms_etcd(version, &self.cache, self.stop, self.say).await?;
-                return self.compile(version, &etcd.ok_or_else(|| names_no_etcd(version))?).await;
+                return self
+                    .compile(version, &etcd.ok_or_else(|| names_no_etcd(version))?)
+                    .await;
             }
             Err(error) => return Err(error),
         };
         let etcd = etcd.ok_or_else(|| names_no_etcd(version))?;
 
-        match self.node_image(Some(version), Some(&etcd.to_string())).await {
+        match self
+            .node_image(Some(version), Some(&etcd.to_string()))
+            .await
+        {
             Err(error @ ImageError::Missing { .. }) => {
                 self.announce_compiling(&error);
                 self.compile(version, &etcd).await
@@ -87,7 +114,9 @@ impl<'a> ImageProvider<'a> {
         if let Some(version) = version {
             return self.exact_etcd_image(&Version::etcd(version)?).await;
         }
-        if let Some(image) = find::built_etcd_image(self.runtime, &Version::etcd(default_versions::ETCD)?).await? {
+        if let Some(image) =
+            find::built_etcd_image(self.runtime, &Version::etcd(default_versions::ETCD)?).await?
+        {
             return Ok(image);
         }
         self.etcd_image_of(self.node_image(None, None).await?).await
@@ -96,12 +125,17 @@ impl<'a> ImageProvider<'a> {
     /// An image of the etcd that a node image has.
     pub async fn etcd_image_of(&self, node_image: Image) -> Result<Image, ImageError> {
         let versions = node_versions(self.runtime, &node_image).await?;
-        let etcd = versions.etcd.ok_or_else(|| names_no_etcd(&versions.kubernetes))?;
+        let etcd = versions
+            .etcd
+            .ok_or_else(|| names_no_etcd(&versions.kubernetes))?;
         if let Some(image) = self.present_etcd_image(&etcd).await? {
             return Ok(image);
         }
 
-        match self.derive_etcd_image(&etcd, &EtcdSource::NodeImage(node_image)).await {
+        match self
+            .derive_etcd_image(&etcd, &EtcdSource::NodeImage(node_image))
+            .await
+        {
             // a variant may have left etcd to be pulled by its nodes
             Err(ImageError::Engine { .. }) => self.exact_etcd_image(&etcd).await,
             derived => derived,
@@ -128,17 +162,26 @@ impl<'a> ImageProvider<'a> {
         match chosen {
             NodeImage::Here(image) => Ok(image),
             NodeImage::Tagged(image) => {
-                (self.say)(&format!("using {}, which the engine has by that name", reference(&image)));
+                (self.say)(&format!(
+                    "using {}, which the engine has by that name",
+                    reference(&image)
+                ));
                 Ok(image)
             }
-            NodeImage::Published(name) => pull::get(self.runtime, &name, self.stop, self.say).await.map_err(|error| match error {
-                ImageError::Source { why, .. } => ImageError::Missing {
-                    what: format!("node image with Kubernetes {wanted}"),
-                    why: Some(format!("it cannot pull {name}: {why}")),
-                    hint: format!("{}, or build an image: {}", registry_advice(&why), build_command(wanted)),
-                },
-                other => other,
-            }),
+            NodeImage::Published(name) => pull::get(self.runtime, &name, self.stop, self.say)
+                .await
+                .map_err(|error| match error {
+                    ImageError::Source { why, .. } => ImageError::Missing {
+                        what: format!("node image with Kubernetes {wanted}"),
+                        why: Some(format!("it cannot pull {name}: {why}")),
+                        hint: format!(
+                            "{}, or build an image: {}",
+                            registry_advice(&why),
+                            build_command(wanted)
+                        ),
+                    },
+                    other => other,
+                }),
         }
     }
 
@@ -146,7 +189,9 @@ impl<'a> ImageProvider<'a> {
     async fn derive_release(&self, wanted: &VersionRequest) -> Result<Image, ImageError> {
         let kubernetes = match wanted {
             VersionRequest::Exact(version) => version.clone(),
-            VersionRequest::Minor(minor) => version_of_minor(*minor).await.map_err(|error| without_release(wanted, error))?,
+            VersionRequest::Minor(minor) => version_of_minor(*minor)
+                .await
+                .map_err(|error| without_release(wanted, error))?,
         };
         let name = release_name(&kubernetes, None);
 
@@ -177,12 +222,22 @@ impl<'a> ImageProvider<'a> {
             None => None,
         };
         let present = find::present_node_images(self.runtime, &self.published).await?;
-        let nearest_present = present.iter().min_by_key(|(version, _)| version.minors_from(kubernetes));
+        let nearest_present = present
+            .iter()
+            .min_by_key(|(version, _)| version.minors_from(kubernetes));
 
         match (of_same_minor, nearest_present) {
-            (Some(Err(ImageError::Missing { .. })) | None, Some((_, name))) => self.named(name).await,
+            (Some(Err(ImageError::Missing { .. })) | None, Some((_, name))) => {
+                self.named(name).await
+            }
             (Some(taken), _) => taken,
-            (None, None) => self.take(find::default_node_image(self.runtime, &self.published).await?, &VersionRequest::default()).await,
+            (None, None) => {
+                self.take(
+                    find::default_node_image(self.runtime, &self.published).await?,
+                    &VersionRequest::default(),
+                )
+                .await
+            }
         }
     }
 
@@ -195,14 +250,27 @@ impl<'a> ImageProvider<'a> {
 
         let kubernetes = Version::kubernetes(&versions.kubernetes)?;
         let name = if is_own_build(&base, None) {
-            format!("joinder/variant:{}-etcd{}", &key(&[&base.id])[..12], etcd.in_image_tag())
+            format!(
+                "joinder/variant:{}-etcd{}",
+                &key(&[&base.id])[..12],
+                etcd.in_image_tag()
+            )
         } else {
             release_name(&kubernetes, Some(etcd))
         };
         self.derive_once(&name, async |_| {
             let etcd_image = self.exact_etcd_image(etcd).await?;
-            let recipe = NodeRecipe { base: &base, kubernetes: &kubernetes, release: None, etcd, etcd_image: Some(&etcd_image) };
-            (self.say)(&format!("{name}: building it from {} and etcd {etcd}", reference(&base)));
+            let recipe = NodeRecipe {
+                base: &base,
+                kubernetes: &kubernetes,
+                release: None,
+                etcd,
+                etcd_image: Some(&etcd_image),
+            };
+            (self.say)(&format!(
+                "{name}: building it from {} and etcd {etcd}",
+                reference(&base)
+            ));
             derive::node_image(&name, &recipe, self.runtime, self.stop, self.say).await
         })
         .await
@@ -228,7 +296,9 @@ impl<'a> ImageProvider<'a> {
         for (_, name) in find::present_node_images(self.runtime, &self.published).await? {
             // an image that cannot be used is no reason to do without etcd's own
             if let Ok(Some(image)) = existing(self.runtime, &name).await
-                && node_versions(self.runtime, &image).await.is_ok_and(|found| found.etcd.as_ref() == Some(version))
+                && node_versions(self.runtime, &image)
+                    .await
+                    .is_ok_and(|found| found.etcd.as_ref() == Some(version))
             {
                 return Ok(EtcdSource::NodeImage(image));
             }
@@ -239,13 +309,20 @@ impl<'a> ImageProvider<'a> {
             Err(ImageError::Source { why, .. }) => Err(ImageError::Missing {
                 what: format!("image with etcd {version}"),
                 why: Some(format!("it cannot pull {name}: {why}")),
-                hint: format!("{}, or build an image: joinder build etcd-image --etcd-version {version}", registry_advice(&why)),
+                hint: format!(
+                    "{}, or build an image: joinder build etcd-image --etcd-version {version}",
+                    registry_advice(&why)
+                ),
             }),
             pulled => pulled.map(EtcdSource::Published),
         }
     }
 
-    async fn derive_etcd_image(&self, version: &Version, source: &EtcdSource) -> Result<Image, ImageError> {
+    async fn derive_etcd_image(
+        &self,
+        version: &Version,
+        source: &EtcdSource,
+    ) -> Result<Image, ImageError> {
         let name = release_etcd_name(version);
         let (EtcdSource::NodeImage(image) | EtcdSource::Published(image)) = source;
         self.derive_once(&name, async |_| {
@@ -256,16 +333,41 @@ impl<'a> ImageProvider<'a> {
     }
 
     /// The image of this name. Unless it exists or another process makes it, `derive` is called with a folder for downloads.
-    async fn derive_once(&self, name: &str, derive: impl AsyncFnOnce(&Path) -> Result<(), ImageError>) -> Result<Image, ImageError> {
+    async fn derive_once(
+        &self,
+        name: &str,
+        derive: impl AsyncFnOnce(&Path) -> Result<(), ImageError>,
+    ) -> Result<Image, ImageError> {
         if let Some(image) = existing(self.runtime, name).await? {
             return Ok(image);
         }
 
         let cache = Cache::open(&self.cache.join("image"))?;
-        host::check(Need { bytes: variant::ROOM, ..Need::default() }, &cache.root, None)?;
+        host::check(
+            Need {
+                bytes: variant::ROOM,
+                ..Need::default()
+            },
+            &cache.root,
+            None,
+        )?;
         engine::sweep(self.runtime).await?;
-        let derive_if_missing = async |dir: &Path| if existing(self.runtime, name).await?.is_none() { derive(dir).await } else { Ok(()) };
-        let ((), left) = cache.scratch("variant", &key(&["variant", name]), self.stop, self.say, derive_if_missing).await?;
+        let derive_if_missing = async |dir: &Path| {
+            if existing(self.runtime, name).await?.is_none() {
+                derive(dir).await
+            } else {
+                Ok(())
+            }
+        };
+        let ((), left) = cache
+            .scratch(
+                "variant",
+                &key(&["variant", name]),
+                self.stop,
+                self.say,
+                derive_if_missing,
+            )
+            .await?;
 
         for folder in left {
             (self.say)(&format!("warning: cannot remove {folder}"));
@@ -274,11 +376,19 @@ impl<'a> ImageProvider<'a> {
     }
 
     fn announce_compiling(&self, error: &ImageError) {
-        (self.say)(&format!("{}; compiling it instead", error.to_string().lines().next().unwrap_or_default()));
+        (self.say)(&format!(
+            "{}; compiling it instead",
+            error.to_string().lines().next().unwrap_or_default()
+        ));
     }
 
     async fn compile(&self, kubernetes: &str, etcd: &Version) -> Result<Image, ImageError> {
-        let plan = ImagePlan::new(&Source::Go(kubernetes.to_owned()), &Source::Go(etcd.to_string()), None, None)?;
+        let plan = ImagePlan::new(
+            &Source::Go(kubernetes.to_owned()),
+            &Source::Go(etcd.to_string()),
+            None,
+            None,
+        )?;
         let built = build::build(&plan, self.runtime, &self.cache, self.stop, self.say).await?;
         self.named(&built.name).await
     }
@@ -290,32 +400,51 @@ fn release_etcd_name(version: &Version) -> String {
 
 /// Explains an error of the release server as the reason for a missing image.
 fn without_release(wanted: &VersionRequest, error: ImageError) -> ImageError {
-    let ImageError::Source { what, why } = error else { return error };
+    let ImageError::Source { what, why } = error else {
+        return error;
+    };
     ImageError::Missing {
         what: format!("node image with Kubernetes {wanted}"),
-        why: Some(format!("none is published, nor can one be made of the release's files: {what}: {why}")),
-        hint: format!("check the version, name a mirror of the releases in JOINDER_RELEASES, or compile it: {}", build_command(wanted)),
+        why: Some(format!(
+            "none is published, nor can one be made of the release's files: {what}: {why}"
+        )),
+        hint: format!(
+            "check the version, name a mirror of the releases in JOINDER_RELEASES, or compile it: {}",
+            build_command(wanted)
+        ),
     }
 }
 
 fn names_no_etcd(kubernetes: &str) -> ImageError {
     ImageError::Unusable {
         why: format!("`kubeadm config images list` of {kubernetes} names no version of etcd"),
-        hint: format!("choose one: joinder build node-image --kubernetes {kubernetes} --etcd-version VERSION"),
+        hint: format!(
+            "choose one: joinder build node-image --kubernetes {kubernetes} --etcd-version VERSION"
+        ),
     }
 }
 
 /// What to do about a registry's refusal.
 fn registry_advice(answer: &str) -> String {
-    if ["unauthorized", "no basic auth", "toomanyrequests"].iter().any(|text| answer.contains(text)) {
+    if ["unauthorized", "no basic auth", "toomanyrequests"]
+        .iter()
+        .any(|text| answer.contains(text))
+    {
         return "run `docker login`".to_owned();
     }
-    format!("let the engine reach the registry, name a mirror in {}", published::SETTING)
+    format!(
+        "let the engine reach the registry, name a mirror in {}",
+        published::SETTING
+    )
 }
 
 /// The command that compiles a node image.
 fn build_command(wanted: &VersionRequest) -> String {
-    let version = if *wanted == VersionRequest::default() { default_versions::KUBERNETES.to_owned() } else { wanted.oldest() };
+    let version = if *wanted == VersionRequest::default() {
+        default_versions::KUBERNETES.to_owned()
+    } else {
+        wanted.oldest()
+    };
     format!("joinder build node-image --kubernetes {version}")
 }
 

@@ -41,10 +41,13 @@ pub struct Published {
 impl Published {
     /// The list in the file that `JOINDER_IMAGES` names. Default: kind's.
     pub fn load() -> Result<Self, ImageError> {
-        let Some(file) = env::var(SETTING) else { return Ok(Self::built_in()) };
+        let Some(file) = env::var(SETTING) else {
+            return Ok(Self::built_in());
+        };
 
         let path = Path::new(&file);
-        let text = input::read_to_string(path, MAX_LIST_BYTES).on("read the file of JOINDER_IMAGES,", path)?;
+        let text = input::read_to_string(path, MAX_LIST_BYTES)
+            .on("read the file of JOINDER_IMAGES,", path)?;
         Self::parse(&text, &file)
     }
 
@@ -56,7 +59,10 @@ impl Published {
 
     /// A line is a node image with its version of Kubernetes as the tag, or the repository of etcd's images. `#` begins a comment.
     pub(super) fn parse(text: &str, file: &str) -> Result<Self, ImageError> {
-        let mut list = Self { node_images: Vec::new(), etcd_repository: ETCD_REPOSITORY.to_owned() };
+        let mut list = Self {
+            node_images: Vec::new(),
+            etcd_repository: ETCD_REPOSITORY.to_owned(),
+        };
 
         for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
             let name = line.split('#').next().unwrap_or_default().trim();
@@ -65,23 +71,43 @@ impl Published {
             }
             let place = format!("{file}:{number}");
             if !is_image_name(name) {
-                return Err(ImageError::List { place, why: "this is not the name of an image".to_owned() });
+                return Err(ImageError::List {
+                    place,
+                    why: "this is not the name of an image".to_owned(),
+                });
             }
 
             let (repository, _) = repository_and_tag(name);
             let is_etcd = repository.rsplit('/').next() == Some("etcd");
             match version_in_tag(name) {
                 _ if is_etcd && repository == name => name.clone_into(&mut list.etcd_repository),
-                _ if is_etcd => return Err(ImageError::List { place, why: format!("etcd's repository has no tag: write {repository}") }),
-                Some(kubernetes) => list.node_images.push(PublishedNodeImage { kubernetes, name: name.to_owned() }),
-                None => return Err(ImageError::List { place, why: format!("the tag of {name} is not a version of Kubernetes") }),
+                _ if is_etcd => {
+                    return Err(ImageError::List {
+                        place,
+                        why: format!("etcd's repository has no tag: write {repository}"),
+                    });
+                }
+                Some(kubernetes) => list.node_images.push(PublishedNodeImage {
+                    kubernetes,
+                    name: name.to_owned(),
+                }),
+                None => {
+                    return Err(ImageError::List {
+                        place,
+                        why: format!("the tag of {name} is not a version of Kubernetes"),
+                    });
+                }
             }
         }
 
         if list.node_images.is_empty() {
-            return Err(ImageError::List { place: file.to_owned(), why: "it names no node image".to_owned() });
+            return Err(ImageError::List {
+                place: file.to_owned(),
+                why: "it names no node image".to_owned(),
+            });
         }
-        list.node_images.sort_by(|a, b| b.kubernetes.cmp(&a.kubernetes));
+        list.node_images
+            .sort_by(|a, b| b.kubernetes.cmp(&a.kubernetes));
         Ok(list)
     }
 
@@ -91,7 +117,9 @@ impl Published {
 
     /// The newest node image that fits.
     pub(super) fn node_image(&self, wanted: &VersionRequest) -> Option<&PublishedNodeImage> {
-        self.node_images.iter().find(|image| wanted.accepts(&image.kubernetes))
+        self.node_images
+            .iter()
+            .find(|image| wanted.accepts(&image.kubernetes))
     }
 
     /// Whether a node image fits, so that none has to be made.
@@ -101,7 +129,9 @@ impl Published {
 
     /// Whether this is the name of a node image in the list, with or without its digest.
     pub(super) fn lists(&self, name: &str) -> bool {
-        self.node_images.iter().any(|image| image.name == name || image.name_without_digest() == name)
+        self.node_images
+            .iter()
+            .any(|image| image.name == name || image.name_without_digest() == name)
     }
 
     /// The name of etcd's own image of a version.
@@ -111,7 +141,9 @@ impl Published {
 }
 
 fn is_image_name(text: &str) -> bool {
-    let has_only_known_characters = text.chars().all(|c| c.is_ascii_alphanumeric() || "._-/:@[]".contains(c));
+    let has_only_known_characters = text
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "._-/:@[]".contains(c));
     has_only_known_characters && !text.contains("://") && !text.starts_with([':', '@', '/', '-'])
 }
 
@@ -145,30 +177,63 @@ mod tests {
     fn the_built_in_list_has_the_default_minor_version_and_pins_each_image() {
         let list = Published::built_in();
         assert!(list.has_node_image(&VersionRequest::default()));
-        assert!(list.node_images().iter().all(|image| image.name.contains("@sha256:")));
+        assert!(
+            list.node_images()
+                .iter()
+                .all(|image| image.name.contains("@sha256:"))
+        );
     }
 
     #[test]
     fn a_mirrors_list_is_read_as_editors_save_it() {
-        let text =
-            "\u{feff}# ours\r\n\r\n  mirror:5000/kind/node:v1.35.9  # old\r\nmirror:5000/kind/node:v1.35.10@sha256:00\r\nmirror:5000/etcd";
+        let text = "\u{feff}# ours\r\n\r\n  mirror:5000/kind/node:v1.35.9  # old\r\nmirror:5000/kind/node:v1.35.10@sha256:00\r\nmirror:5000/etcd";
         let list = Published::parse(text, "list").expect("valid");
 
-        assert_eq!(list.node_image(&request("1.35")).expect("listed").name, "mirror:5000/kind/node:v1.35.10@sha256:00");
-        assert_eq!(list.node_image(&request("v1.35.9")).expect("listed").name, "mirror:5000/kind/node:v1.35.9");
-        assert!(!list.has_node_image(&request("1.36")), "it replaces kind's list");
-        assert_eq!(list.etcd_image(&Version::etcd("3.6.8").expect("a version")), "mirror:5000/etcd:v3.6.8");
+        assert_eq!(
+            list.node_image(&request("1.35")).expect("listed").name,
+            "mirror:5000/kind/node:v1.35.10@sha256:00"
+        );
+        assert_eq!(
+            list.node_image(&request("v1.35.9")).expect("listed").name,
+            "mirror:5000/kind/node:v1.35.9"
+        );
+        assert!(
+            !list.has_node_image(&request("1.36")),
+            "it replaces kind's list"
+        );
+        assert_eq!(
+            list.etcd_image(&Version::etcd("3.6.8").expect("a version")),
+            "mirror:5000/etcd:v3.6.8"
+        );
     }
 
     #[test]
     fn a_wrong_line_is_named() {
         for (text, message) in [
-            ("a:v1.36.4\nmirror:5000/node", "list:2: the tag of mirror:5000/node is not a version of Kubernetes"),
-            ("kindest/node:latest", "list:1: the tag of kindest/node:latest is not a version of Kubernetes"),
-            ("kindest/node:v1.36", "list:1: the tag of kindest/node:v1.36 is not a version of Kubernetes"),
-            ("m/etcd:v3.6.8", "list:1: etcd's repository has no tag: write m/etcd"),
-            ("- kindest/node:v1.36.4", "list:1: this is not the name of an image"),
-            ("https://m/node:v1.36.4", "list:1: this is not the name of an image"),
+            (
+                "a:v1.36.4\nmirror:5000/node",
+                "list:2: the tag of mirror:5000/node is not a version of Kubernetes",
+            ),
+            (
+                "kindest/node:latest",
+                "list:1: the tag of kindest/node:latest is not a version of Kubernetes",
+            ),
+            (
+                "kindest/node:v1.36",
+                "list:1: the tag of kindest/node:v1.36 is not a version of Kubernetes",
+            ),
+            (
+                "m/etcd:v3.6.8",
+                "list:1: etcd's repository has no tag: write m/etcd",
+            ),
+            (
+                "- kindest/node:v1.36.4",
+                "list:1: this is not the name of an image",
+            ),
+            (
+                "https://m/node:v1.36.4",
+                "list:1: this is not the name of an image",
+            ),
             (":v1.36.4", "list:1: this is not the name of an image"),
             ("# nothing\nm/etcd", "list: it names no node image"),
         ] {

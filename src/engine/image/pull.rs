@@ -16,13 +16,25 @@ use crate::sys::wait::pause;
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// Parts of answers that will be the same a moment later.
-const LASTING_REFUSALS: [&str; 6] = ["not found", "no such host", "unauthorized", "denied", "no basic auth", "toomanyrequests"];
+const LASTING_REFUSALS: [&str; 6] = [
+    "not found",
+    "no such host",
+    "unauthorized",
+    "denied",
+    "no basic auth",
+    "toomanyrequests",
+];
 
 /// The image of this name or id.
 ///
 /// # Errors
 /// [`ImageError::Source`] with the registry's answer; [`ImageError::Stopped`]; [`ImageError::Engine`].
-pub(super) async fn get(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Say<'_>) -> Result<Image, ImageError> {
+pub(super) async fn get(
+    runtime: &dyn Runtime,
+    name: &str,
+    stop: &Stop,
+    say: &Say<'_>,
+) -> Result<Image, ImageError> {
     if let Some(image) = existing(runtime, name).await? {
         return Ok(image);
     }
@@ -30,12 +42,20 @@ pub(super) async fn get(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Sa
     pull(runtime, name, stop, say).await?;
     existing(runtime, name)
         .await?
-        .ok_or_else(|| ImageError::Source { what: name.to_owned(), why: "the engine reported success, but does not have the image".into() })
+        .ok_or_else(|| ImageError::Source {
+            what: name.to_owned(),
+            why: "the engine reported success, but does not have the image".into(),
+        })
 }
 
 /// An image by name or id, if the engine has it. An image that was pulled by digest has no name of its own, so it gets this one.
-pub(super) async fn existing(runtime: &dyn Runtime, name: &str) -> Result<Option<Image>, ImageError> {
-    let Some(mut image) = runtime.image(name).await.doing("look for an image")? else { return Ok(None) };
+pub(super) async fn existing(
+    runtime: &dyn Runtime,
+    name: &str,
+) -> Result<Option<Image>, ImageError> {
+    let Some(mut image) = runtime.image(name).await.doing("look for an image")? else {
+        return Ok(None);
+    };
     if image.tags.is_empty() {
         image.tags.push(name.to_owned());
     }
@@ -51,13 +71,21 @@ fn check_architecture(image: &Image, name: &str) -> Result<(), ImageError> {
     }
 
     Err(ImageError::Unusable {
-        why: format!("{name} is an image for {}, but joinder runs on {local}", image.arch),
+        why: format!(
+            "{name} is an image for {}, but joinder runs on {local}",
+            image.arch
+        ),
         hint: format!("replace it: docker pull --platform linux/{local} {name}"),
     })
 }
 
 /// Pulls an image, and tries again after an error that may pass.
-async fn pull(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Say<'_>) -> Result<(), ImageError> {
+async fn pull(
+    runtime: &dyn Runtime,
+    name: &str,
+    stop: &Stop,
+    say: &Say<'_>,
+) -> Result<(), ImageError> {
     say(&format!("pulling {name}"));
     let mut pauses = RETRY_PAUSES.iter();
     loop {
@@ -71,13 +99,24 @@ async fn pull(runtime: &dyn Runtime, name: &str, stop: &Stop, say: &Say<'_>) -> 
 
         match pauses.next() {
             // a stop ends the pause, and then the next attempt
-            Some(time) if may_pass(&error) => drop(pause("the next attempt to pull", *time, &stop.soft).await),
-            _ => return Err(ImageError::Source { what: name.to_owned(), why: error.said }),
+            Some(time) if may_pass(&error) => {
+                drop(pause("the next attempt to pull", *time, &stop.soft).await)
+            }
+            _ => {
+                return Err(ImageError::Source {
+                    what: name.to_owned(),
+                    why: error.said,
+                });
+            }
         }
     }
 }
 
-async fn pull_with_progress(runtime: &dyn Runtime, name: &str, say: &Say<'_>) -> Result<(), RuntimeError> {
+async fn pull_with_progress(
+    runtime: &dyn Runtime,
+    name: &str,
+    say: &Say<'_>,
+) -> Result<(), RuntimeError> {
     let mut last_report = Instant::now();
     let short_name = without_digest(name);
     runtime
@@ -85,14 +124,20 @@ async fn pull_with_progress(runtime: &dyn Runtime, name: &str, say: &Say<'_>) ->
             if last_report.elapsed() >= PROGRESS_INTERVAL {
                 last_report = Instant::now();
                 let action = progress.doing.to_lowercase();
-                say(&format!("pulling {short_name}: {action} {} of {} MB", progress.done / 1_000_000, progress.total / 1_000_000));
+                say(&format!(
+                    "pulling {short_name}: {action} {} of {} MB",
+                    progress.done / 1_000_000,
+                    progress.total / 1_000_000
+                ));
             }
         })
         .await
 }
 
 fn may_pass(error: &RuntimeError) -> bool {
-    let is_lasting = LASTING_REFUSALS.iter().any(|text| error.said.contains(text));
+    let is_lasting = LASTING_REFUSALS
+        .iter()
+        .any(|text| error.said.contains(text));
     !is_lasting && ![Fault::NotFound, Fault::Late].contains(&error.fault)
 }
 
@@ -106,26 +151,54 @@ mod tests {
 
     #[test]
     fn an_image_for_another_processor_is_refused() {
-        let image = |arch: &str| Image { id: "sha256:0".into(), arch: arch.into(), ..Image::default() };
-        assert!(check_architecture(&image(host::arch()), "a:1").is_ok() && check_architecture(&image(""), "a:1").is_ok());
-        let error = check_architecture(&image("s390x"), "a:1").expect_err("another").to_string();
-        assert!(error.starts_with("a:1 is an image for s390x, but joinder runs on "), "{error}");
+        let image = |arch: &str| Image {
+            id: "sha256:0".into(),
+            arch: arch.into(),
+            ..Image::default()
+        };
+        assert!(
+            check_architecture(&image(host::arch()), "a:1").is_ok()
+                && check_architecture(&image(""), "a:1").is_ok()
+        );
+        let error = check_architecture(&image("s390x"), "a:1")
+            .expect_err("another")
+            .to_string();
+        assert!(
+            error.starts_with("a:1 is an image for s390x, but joinder runs on "),
+            "{error}"
+        );
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_registry_without_the_image_is_asked_once_and_other_errors_are_tried_again() {
         let engine = FakeEngine::new(Arc::new(()));
-        let pulls = |engine: &FakeEngine| engine.calls().iter().filter(|call| call.op == "pull image").count();
-        let error = get(&engine, "r/pause:9", &Stop::new(), &|_| {}).await.expect_err("nowhere").to_string();
-        assert_eq!(error, "cannot get r/pause:9: manifest for r/pause:9 not found");
+        let pulls = |engine: &FakeEngine| {
+            engine
+                .calls()
+                .iter()
+                .filter(|call| call.op == "pull image")
+                .count()
+        };
+        let error = get(&engine, "r/pause:9", &Stop::new(), &|_| {})
+            .await
+            .expect_err("nowhere")
+            .to_string();
+        assert_eq!(
+            error,
+            "cannot get r/pause:9: manifest for r/pause:9 not found"
+        );
         assert_eq!(pulls(&engine), 1);
         for nth in 4..=6 {
             engine.disturb(When::Nth(nth), Way::Refuse(Fault::Other));
         }
-        get(&engine, "r/pause:9", &Stop::new(), &|_| {}).await.expect_err("never");
+        get(&engine, "r/pause:9", &Stop::new(), &|_| {})
+            .await
+            .expect_err("never");
         assert_eq!(pulls(&engine), 4, "three more");
         engine.add_image("r/pause:9", Labels::new(), []);
-        get(&engine, "r/pause:9", &Stop::new(), &|_| {}).await.expect("there");
+        get(&engine, "r/pause:9", &Stop::new(), &|_| {})
+            .await
+            .expect("there");
         assert_eq!(pulls(&engine), 4, "an existing image is not pulled");
     }
 

@@ -46,17 +46,54 @@ pub(crate) const PACKAGES: &[&str] = &[
 ];
 
 /// Programs that kube-proxy calls. The iptables commands are links to the first one.
-const PROXY_TOOLS: &[&str] = &["/usr/sbin/xtables-nft-multi", "/usr/sbin/nft", "/usr/sbin/conntrack"];
-const XTABLES_NAMES: &[&str] = &["iptables", "iptables-save", "iptables-restore", "ip6tables", "ip6tables-save", "ip6tables-restore"];
+const PROXY_TOOLS: &[&str] = &[
+    "/usr/sbin/xtables-nft-multi",
+    "/usr/sbin/nft",
+    "/usr/sbin/conntrack",
+];
+const XTABLES_NAMES: &[&str] = &[
+    "iptables",
+    "iptables-save",
+    "iptables-restore",
+    "ip6tables",
+    "ip6tables-save",
+    "ip6tables-restore",
+];
 /// Folders whose contents are left out: caches, and files that are created at boot.
-const HOLLOW: &[&str] = &["dev", "proc", "sys", "run", "tmp", "var/cache", "var/log", "var/tmp", "var/lib/apt/lists", "var/backups"];
+const HOLLOW: &[&str] = &[
+    "dev",
+    "proc",
+    "sys",
+    "run",
+    "tmp",
+    "var/cache",
+    "var/log",
+    "var/tmp",
+    "var/lib/apt/lists",
+    "var/backups",
+];
 /// Documentation and translations, which nobody reads in a node.
-const UNREAD: &[&str] =
-    &["usr/share/man", "usr/share/info", "usr/share/locale", "usr/share/lintian", "usr/share/bash-completion", "usr/share/zsh"];
+const UNREAD: &[&str] = &[
+    "usr/share/man",
+    "usr/share/info",
+    "usr/share/locale",
+    "usr/share/lintian",
+    "usr/share/bash-completion",
+    "usr/share/zsh",
+];
 
 /// Everything in this file that affects the result, for the stage's key.
 pub(crate) fn inputs() -> String {
-    [&[RECIPE], PACKAGES, PROXY_TOOLS, XTABLES_NAMES, HOLLOW, UNREAD].map(|list| list.join(",")).join(";")
+    [
+        &[RECIPE],
+        PACKAGES,
+        PROXY_TOOLS,
+        XTABLES_NAMES,
+        HOLLOW,
+        UNREAD,
+    ]
+    .map(|list| list.join(","))
+    .join(";")
 }
 
 /// Builds the stage in `dir`.
@@ -65,10 +102,24 @@ pub(crate) async fn make(mirror: &str, dir: &Path, stop: &Stop) -> Result<(), Im
     let include = format!("--include={}", PACKAGES.join(","));
     let arch = format!("--arch={}", host::arch());
     let at = root.display().to_string();
-    let argv = ["debootstrap", "--variant=minbase", &arch, &include, DEBIAN, &at, mirror];
-    let mut task = Task::new(format!("make a root file system of Debian {DEBIAN} from {mirror}"), &argv);
+    let argv = [
+        "debootstrap",
+        "--variant=minbase",
+        &arch,
+        &include,
+        DEBIAN,
+        &at,
+        mirror,
+    ];
+    let mut task = Task::new(
+        format!("make a root file system of Debian {DEBIAN} from {mirror}"),
+        &argv,
+    );
     task.isolated = true;
-    task.env = vec![("LC_ALL", "C".into()), ("DEBIAN_FRONTEND", "noninteractive".into())];
+    task.env = vec![
+        ("LC_ALL", "C".into()),
+        ("DEBIAN_FRONTEND", "noninteractive".into()),
+    ];
     run(&task, stop).await?;
 
     proxy_tools(&root, &dir.join("kube-proxy"), stop).await?;
@@ -94,7 +145,10 @@ pub(crate) async fn make(mirror: &str, dir: &Path, stop: &Stop) -> Result<(), Im
 pub(crate) fn base(stage: &Path) -> Result<Layer, ImageError> {
     let path = stage.join("base.diff");
     let diff = std::fs::read_to_string(&path).on("read", &path)?;
-    Ok(Layer { file: stage.join("base.tar"), diff })
+    Ok(Layer {
+        file: stage.join("base.tar"),
+        diff,
+    })
 }
 
 async fn proxy_tools(root: &Path, to: &Path, stop: &Stop) -> Result<(), ImageError> {
@@ -115,15 +169,27 @@ async fn proxy_tools(root: &Path, to: &Path, stop: &Stop) -> Result<(), ImageErr
     let mut extensions = Vec::new();
     for lib in entries(&root.join("usr/lib")).on(op, root)? {
         let names = entries(&root.join("usr/lib").join(&lib).join("xtables")).unwrap_or_default();
-        extensions.extend(names.into_iter().map(|name| format!("/usr/lib/{lib}/xtables/{name}")));
+        extensions.extend(
+            names
+                .into_iter()
+                .map(|name| format!("/usr/lib/{lib}/xtables/{name}")),
+        );
     }
     extensions.sort();
-    copy_programs(root, &extensions.iter().map(String::as_str).collect::<Vec<_>>(), to, stop).await
+    copy_programs(
+        root,
+        &extensions.iter().map(String::as_str).collect::<Vec<_>>(),
+        to,
+        stop,
+    )
+    .await
 }
 
 /// The names of everything in a folder.
 pub(crate) fn entries(dir: &Path) -> io::Result<Vec<String>> {
-    std::fs::read_dir(dir)?.map(|e| Ok(e?.file_name().to_string_lossy().into_owned())).collect()
+    std::fs::read_dir(dir)?
+        .map(|e| Ok(e?.file_name().to_string_lossy().into_owned()))
+        .collect()
 }
 
 /// Removes what a node does not need, and what belongs to the machine that built it.
@@ -138,7 +204,11 @@ fn trim(root: &Path) -> io::Result<()> {
             // keep licences
             if name != "copyright" {
                 let path = doc.join(&package).join(name);
-                if path.is_dir() && !path.is_symlink() { std::fs::remove_dir_all(path)? } else { std::fs::remove_file(path)? }
+                if path.is_dir() && !path.is_symlink() {
+                    std::fs::remove_dir_all(path)?
+                } else {
+                    std::fs::remove_file(path)?
+                }
             }
         }
     }
@@ -155,24 +225,46 @@ fn trim(root: &Path) -> io::Result<()> {
         std::fs::remove_file(&dbus)?;
         symlink("/etc/machine-id", &dbus)?;
     }
-    for (path, text) in [("etc/machine-id", ""), ("etc/resolv.conf", ""), ("etc/hostname", "node\n")] {
+    for (path, text) in [
+        ("etc/machine-id", ""),
+        ("etc/resolv.conf", ""),
+        ("etc/hostname", "node\n"),
+    ] {
         std::fs::write(root.join(path), text)?;
     }
     Ok(())
 }
 
 /// Runs blocking work in a separate thread.
-pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, ImageError> + Send + 'static) -> Result<T, ImageError> {
-    tokio::task::spawn_blocking(work).await.map_err(|e| ImageError::Other(format!("a part of the build was given up: {e}")))?
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ImageError> + Send + 'static,
+) -> Result<T, ImageError> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|e| ImageError::Other(format!("a part of the build was given up: {e}")))?
 }
 
 /// Copies programs and loadable objects, and the libraries that the loader finds for them, from the root file system `root`
 /// into `to`.
-async fn copy_programs(root: &Path, programs: &[&str], to: &Path, stop: &Stop) -> Result<(), ImageError> {
+async fn copy_programs(
+    root: &Path,
+    programs: &[&str],
+    to: &Path,
+    stop: &Stop,
+) -> Result<(), ImageError> {
     let mut paths: BTreeSet<String> = programs.iter().map(|p| (*p).to_owned()).collect();
-    let op = format!("find the libraries of {}", programs.first().copied().unwrap_or_default());
-    let mut task = Task::new(op, &[&["chroot", &root.display().to_string(), "ldd"], programs].concat());
-    task.env = vec![("LC_ALL", "C".into()), ("PATH", "/usr/sbin:/usr/bin:/sbin:/bin".into())];
+    let op = format!(
+        "find the libraries of {}",
+        programs.first().copied().unwrap_or_default()
+    );
+    let mut task = Task::new(
+        op,
+        &[&["chroot", &root.display().to_string(), "ldd"], programs].concat(),
+    );
+    task.env = vec![
+        ("LC_ALL", "C".into()),
+        ("PATH", "/usr/sbin:/usr/bin:/sbin:/bin".into()),
+    ];
     task.isolated = true;
     paths.extend(libraries(&run(&task, stop).await?));
     for path in paths {
@@ -196,7 +288,10 @@ pub(crate) fn copy_file(root: &Path, path: &str, to: &Path) -> Result<(), ImageE
 /// them end with a colon.
 pub(crate) fn libraries(said: &str) -> Vec<String> {
     let lines = said.lines().filter(|line| !line.ends_with(':'));
-    lines.filter_map(|line| line.split_whitespace().find(|word| word.starts_with('/'))).map(ToOwned::to_owned).collect()
+    lines
+        .filter_map(|line| line.split_whitespace().find(|word| word.starts_with('/')))
+        .map(ToOwned::to_owned)
+        .collect()
 }
 
 #[cfg(test)]
@@ -204,7 +299,13 @@ mod tests {
     #[test]
     fn libraries_and_the_loader_are_read_from_ldd() {
         let said = "/usr/sbin/nft:\n\tlinux-vdso.so.1 (0x00007ffd)\n\tlibmnl.so.0 => /lib/x86_64-linux-gnu/libmnl.so.0 (0x00007f)\n\t/lib64/ld-linux-x86-64.so.2 (0x00007f)\n";
-        assert_eq!(super::libraries(said), ["/lib/x86_64-linux-gnu/libmnl.so.0", "/lib64/ld-linux-x86-64.so.2"]);
+        assert_eq!(
+            super::libraries(said),
+            [
+                "/lib/x86_64-linux-gnu/libmnl.so.0",
+                "/lib64/ld-linux-x86-64.so.2"
+            ]
+        );
         assert!(super::libraries("\tnot a dynamic executable\n").is_empty());
     }
 }

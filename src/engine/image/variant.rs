@@ -62,13 +62,19 @@ impl FromStr for CopiedPath {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let Some((from, to)) = text.split_once(':').filter(|(from, to)| !from.is_empty() && !to.contains(':')) else {
+        let Some((from, to)) = text
+            .split_once(':')
+            .filter(|(from, to)| !from.is_empty() && !to.contains(':'))
+        else {
             return Err("write it as SRC:DEST, with exactly one colon".into());
         };
         if !to.starts_with('/') || to.split('/').any(|part| part == "..") || to.contains('\n') {
             return Err(format!("{to:?} is not an absolute path"));
         }
-        Ok(Self { from: from.into(), to: to.to_owned() })
+        Ok(Self {
+            from: from.into(),
+            to: to.to_owned(),
+        })
     }
 }
 
@@ -85,13 +91,26 @@ pub async fn build_variant(
 ) -> Result<Built, ImageError> {
     let image = full_name(&request.image)?;
     let cache = Cache::open(&cache.join("image"))?;
-    host::check(Need { bytes: ROOM, ..Need::default() }, &cache.root, None)?;
+    host::check(
+        Need {
+            bytes: ROOM,
+            ..Need::default()
+        },
+        &cache.root,
+        None,
+    )?;
     engine::sweep(runtime).await?;
     let name = key(&["variant", &image]);
     let waits = |_: &str| say("another build makes this image, waiting");
-    let made = cache.scratch("variant", &name, stop, &waits, async |dir| make(request, &image, runtime, dir, stop, say).await);
+    let made = cache.scratch("variant", &name, stop, &waits, async |dir| {
+        make(request, &image, runtime, dir, stop, say).await
+    });
     let ((), left) = made.await?;
-    Ok(Built { name: image, reused: false, left })
+    Ok(Built {
+        name: image,
+        reused: false,
+        left,
+    })
 }
 
 async fn make(
@@ -104,13 +123,33 @@ async fn make(
 ) -> Result<(), ImageError> {
     let base = find::named(runtime, &request.base, stop, say).await?;
     let base = find::reference(&base);
-    let sources = Sources::fetch(request, &Fetch { dir, keep: Keep::Places, engine: Some(runtime), stop, say }).await?;
+    let sources = Sources::fetch(
+        request,
+        &Fetch {
+            dir,
+            keep: Keep::Places,
+            engine: Some(runtime),
+            stop,
+            say,
+        },
+    )
+    .await?;
     say(&format!("{image}: building it from {base}"));
-    let version = sources.init.as_ref().map(|version| format!(" {KUBERNETES}=\"{version}\"")).unwrap_or_default();
-    let context = sources.context(request).on("read the files for", Path::new(image))?;
+    let version = sources
+        .init
+        .as_ref()
+        .map(|version| format!(" {KUBERNETES}=\"{version}\""))
+        .unwrap_or_default();
+    let context = sources
+        .context(request)
+        .on("read the files for", Path::new(image))?;
     let build = Build::new(runtime, stop)?;
     let label = build.label();
-    let copy = if sources.programs.is_empty() && sources.upgrade.is_none() { "" } else { "COPY files /\n" };
+    let copy = if sources.programs.is_empty() && sources.upgrade.is_none() {
+        ""
+    } else {
+        "COPY files /\n"
+    };
     let dockerfile = format!(
         "FROM {base} AS files\nLABEL {label}{version}\n{copy}\
          FROM files AS work\nCOPY work {WORK}\nRUN {WORK}/run new\n\
@@ -134,7 +173,14 @@ pub(super) struct Sources {
 impl Sources {
     /// The files of the release that nodes start with.
     pub(super) async fn of_release(origin: &Origin, fetch: &Fetch<'_>) -> Result<Self, ImageError> {
-        Self::fetch(&VariantRequest { init: Some(origin.clone()), ..VariantRequest::default() }, fetch).await
+        Self::fetch(
+            &VariantRequest {
+                init: Some(origin.clone()),
+                ..VariantRequest::default()
+            },
+            fetch,
+        )
+        .await
     }
 
     /// The version of etcd that the release's kubeadm installs.
@@ -153,17 +199,28 @@ impl Sources {
         if let Some(origin) = &request.init {
             let (version, files) = fetch.release(origin, "init").await?;
             all.init = Some(version);
-            let (images, programs): (Files, Files) = files.into_iter().partition(|(name, _)| is_archive(name));
+            let (images, programs): (Files, Files) =
+                files.into_iter().partition(|(name, _)| is_archive(name));
             all.images = images.into_values().collect();
             all.programs = programs;
         }
-        for (name, origin, what) in [("kubeadm", &request.kubeadm, What::Kubeadm), ("kubelet", &request.kubelet, What::Kubelet)] {
+        for (name, origin, what) in [
+            ("kubeadm", &request.kubeadm, What::Kubeadm),
+            ("kubelet", &request.kubelet, What::Kubelet),
+        ] {
             if let Some(origin) = origin {
-                all.programs.extend(fetch.files(origin, what, name).await?.1);
+                all.programs
+                    .extend(fetch.files(origin, what, name).await?.1);
             }
         }
         for (at, origin) in request.images.iter().enumerate() {
-            all.images.extend(fetch.files(origin, What::Tars, &format!("images-{at}")).await?.1.into_values());
+            all.images.extend(
+                fetch
+                    .files(origin, What::Tars, &format!("images-{at}"))
+                    .await?
+                    .1
+                    .into_values(),
+            );
         }
         if let Some(origin) = &request.upgrade {
             all.upgrade = Some(fetch.release(origin, "upgrade").await?);
@@ -175,16 +232,31 @@ impl Sources {
     pub(super) fn context(&self, request: &VariantRequest) -> io::Result<Archive> {
         let mut context = Archive::default();
         if let Some(version) = &self.init {
-            context.file("/files/kind/version", 0o644, format!("{version}\n").as_bytes())?;
+            context.file(
+                "/files/kind/version",
+                0o644,
+                format!("{version}\n").as_bytes(),
+            )?;
         }
         for (name, path) in &self.programs {
             context.copy(&format!("/files/usr/bin/{name}"), 0o755, path)?;
-            context.link(&format!("/files/kind/bin/{name}"), &format!("/usr/bin/{name}"))?;
+            context.link(
+                &format!("/files/kind/bin/{name}"),
+                &format!("/usr/bin/{name}"),
+            )?;
         }
         if let Some((version, files)) = &self.upgrade {
-            context.file("/files/kinder/upgrade/version", 0o644, format!("{version}\n").as_bytes())?;
+            context.file(
+                "/files/kinder/upgrade/version",
+                0o644,
+                format!("{version}\n").as_bytes(),
+            )?;
             for (name, path) in files {
-                context.copy(&format!("/files/kinder/upgrade/{version}/{name}"), if is_archive(name) { 0o644 } else { 0o755 }, path)?;
+                context.copy(
+                    &format!("/files/kinder/upgrade/{version}/{name}"),
+                    if is_archive(name) { 0o644 } else { 0o755 },
+                    path,
+                )?;
             }
         }
         for (at, path) in self.images.iter().enumerate() {
@@ -199,7 +271,12 @@ impl Sources {
             destinations.push('\n');
             // keep the given name, if there is one
             let whole = path.from.canonicalize()?;
-            let name = path.from.file_name().or(whole.file_name()).unwrap_or("files".as_ref()).to_string_lossy();
+            let name = path
+                .from
+                .file_name()
+                .or(whole.file_name())
+                .unwrap_or("files".as_ref())
+                .to_string_lossy();
             add(&mut context, &whole, &format!("/work/paths/{at}/{name}"))?;
         }
         context.file("/work/destinations", 0o644, destinations.as_bytes())?;
@@ -215,12 +292,19 @@ fn add(context: &mut Archive, from: &Path, to: &str) -> io::Result<()> {
     if meta.is_dir() {
         for entry in from.read_dir().map_err(named)? {
             let entry = entry?;
-            add(context, &entry.path(), &format!("{to}/{}", entry.file_name().to_string_lossy()))?;
+            add(
+                context,
+                &entry.path(),
+                &format!("{to}/{}", entry.file_name().to_string_lossy()),
+            )?;
         }
     } else if meta.is_symlink() {
         context.link(to, &from.read_link()?.to_string_lossy())?;
     } else if !meta.is_file() {
-        return Err(named(io::Error::new(io::ErrorKind::InvalidInput, "it is neither a file nor a folder")));
+        return Err(named(io::Error::new(
+            io::ErrorKind::InvalidInput,
+            "it is neither a file nor a folder",
+        )));
     } else if meta.len() < SMALL {
         context.file(to, mode, &std::fs::read(from).map_err(named)?)?;
     } else {
@@ -239,26 +323,55 @@ mod tests {
     /// A folder with a release, and the request for an upgrade to it.
     fn upgrade(dir: &Path) -> VariantRequest {
         std::fs::create_dir_all(dir).expect("made");
-        for name in
-            ["kubeadm", "kubelet", "kubectl", "kube-apiserver.tar", "kube-controller-manager.tar", "kube-scheduler.tar", "kube-proxy.tar"]
-        {
+        for name in [
+            "kubeadm",
+            "kubelet",
+            "kubectl",
+            "kube-apiserver.tar",
+            "kube-controller-manager.tar",
+            "kube-scheduler.tar",
+            "kube-proxy.tar",
+        ] {
             std::fs::write(dir.join(name), name).expect("written");
         }
         std::fs::write(dir.join("version"), "v1.37.2").expect("written");
         let upgrade = Some(Origin::Local(dir.to_owned()));
-        VariantRequest { image: "a/variant".into(), base: "base".into(), upgrade, ..VariantRequest::default() }
+        VariantRequest {
+            image: "a/variant".into(),
+            base: "base".into(),
+            upgrade,
+            ..VariantRequest::default()
+        }
     }
 
     /// The files of a build context with their modes, and the targets of links.
     async fn context(request: &VariantRequest, dir: &Path) -> Vec<String> {
-        let fetch = Fetch { dir, keep: Keep::Places, engine: None, stop: &Stop::new(), say: &|_| {} };
+        let fetch = Fetch {
+            dir,
+            keep: Keep::Places,
+            engine: None,
+            stop: &Stop::new(),
+            say: &|_| {},
+        };
         let sources = Sources::fetch(request, &fetch).await.expect("fetched");
-        let tar = sources.context(request).and_then(Archive::finish).and_then(Tar::read).expect("packed");
+        let tar = sources
+            .context(request)
+            .and_then(Archive::finish)
+            .and_then(Tar::read)
+            .expect("packed");
         let mut archive = tar::Archive::new(&tar[..]);
         let lines = archive.entries().expect("a tar").map(|entry| {
             let entry = entry.expect("one");
-            let link = entry.link_name().expect("readable").map(|to| format!(" -> {}", to.display())).unwrap_or_default();
-            format!("{} {:o}{link}", entry.path().expect("a path").display(), entry.header().mode().expect("a mode"))
+            let link = entry
+                .link_name()
+                .expect("readable")
+                .map(|to| format!(" -> {}", to.display()))
+                .unwrap_or_default();
+            format!(
+                "{} {:o}{link}",
+                entry.path().expect("a path").display(),
+                entry.header().mode().expect("a mode")
+            )
         });
         lines.filter(|line| !line.contains("/ ")).collect()
     }
@@ -269,7 +382,12 @@ mod tests {
         let request = upgrade(&dir.path().join("up"));
         let mine = dir.path().join("mine");
         std::fs::write(&mine, "my own").expect("written");
-        let request = VariantRequest { init: request.upgrade.clone(), kubelet: Some(Origin::Local(mine)), additional: true, ..request };
+        let request = VariantRequest {
+            init: request.upgrade.clone(),
+            kubelet: Some(Origin::Local(mine)),
+            additional: true,
+            ..request
+        };
         let all = context(&request, dir.path()).await;
         for line in [
             "files/kind/version 644",
@@ -282,9 +400,16 @@ mod tests {
             "work/images/3 644",
             "work/additional 644",
         ] {
-            assert_eq!(all.iter().filter(|l| *l == line).count(), 1, "{line}: {all:#?}");
+            assert_eq!(
+                all.iter().filter(|l| *l == line).count(),
+                1,
+                "{line}: {all:#?}"
+            );
         }
-        assert!(!all.iter().any(|line| line.contains("images/4")), "{all:#?}");
+        assert!(
+            !all.iter().any(|line| line.contains("images/4")),
+            "{all:#?}"
+        );
     }
 
     #[tokio::test]
@@ -293,10 +418,26 @@ mod tests {
         let tree = dir.path().join("tree");
         std::fs::create_dir_all(tree.join("sub")).expect("made");
         std::fs::write(tree.join("sub/a.conf"), "x").expect("written");
-        std::fs::set_permissions(tree.join("sub/a.conf"), std::fs::Permissions::from_mode(0o640)).expect("set");
+        std::fs::set_permissions(
+            tree.join("sub/a.conf"),
+            std::fs::Permissions::from_mode(0o640),
+        )
+        .expect("set");
         std::os::unix::fs::symlink("a.conf", tree.join("sub/link")).expect("linked");
-        let paths = ["sub/a.conf", "sub/link", ""].map(|from| CopiedPath { from: tree.join(from), to: "/etc".into() }).into();
-        let mut all = context(&VariantRequest { paths, ..VariantRequest::default() }, dir.path()).await;
+        let paths = ["sub/a.conf", "sub/link", ""]
+            .map(|from| CopiedPath {
+                from: tree.join(from),
+                to: "/etc".into(),
+            })
+            .into();
+        let mut all = context(
+            &VariantRequest {
+                paths,
+                ..VariantRequest::default()
+            },
+            dir.path(),
+        )
+        .await;
         all.sort();
         let want = [
             "work/destinations 644",
@@ -310,7 +451,13 @@ mod tests {
 
     #[test]
     fn a_path_has_just_one_colon_and_leads_to_an_absolute_place() {
-        assert_eq!("./a:/etc/b".parse(), Ok(CopiedPath { from: "./a".into(), to: "/etc/b".into() }));
+        assert_eq!(
+            "./a:/etc/b".parse(),
+            Ok(CopiedPath {
+                from: "./a".into(),
+                to: "/etc/b".into()
+            })
+        );
         for bad in ["a", "a:b", "a:/b:c", ":/b", "a:", "a:/b/../c"] {
             assert!(bad.parse::<CopiedPath>().is_err(), "{bad}");
         }
@@ -328,8 +475,17 @@ mod tests {
             let calls = engine.calls().len();
             // once all calls of the build have succeeded, this one is refused
             let _ = engine.image("base").await;
-            let there = engine.image("a/variant:latest").await.is_ok_and(|image| image.is_some());
-            assert_eq!(std::fs::read_dir(dir.path().join("image")).expect("a cache").count(), 1, "only the locks");
+            let there = engine
+                .image("a/variant:latest")
+                .await
+                .is_ok_and(|image| image.is_some());
+            assert_eq!(
+                std::fs::read_dir(dir.path().join("image"))
+                    .expect("a cache")
+                    .count(),
+                1,
+                "only the locks"
+            );
             assert_eq!(there, built.is_ok(), "call {nth}: {built:?}");
             if nth > calls {
                 return assert!(there && calls > 4, "{calls} calls");

@@ -19,9 +19,21 @@ impl Version {
         if let Ok(version) = semver::Version::parse(plain) {
             return Ok(Self(version));
         }
-        let three = plain.split(['-', '+']).next().is_some_and(|numbers| numbers.split('.').count() == 3);
-        let why = if three { "its parts are not all plain numbers" } else { "a version has three numbers" };
-        Err(ImageError::Version { what, given: given.to_owned(), why, like })
+        let three = plain
+            .split(['-', '+'])
+            .next()
+            .is_some_and(|numbers| numbers.split('.').count() == 3);
+        let why = if three {
+            "its parts are not all plain numbers"
+        } else {
+            "a version has three numbers"
+        };
+        Err(ImageError::Version {
+            what,
+            given: given.to_owned(),
+            why,
+            like,
+        })
     }
 
     /// Parses a version of Kubernetes.
@@ -45,7 +57,10 @@ impl Version {
     }
 
     pub(crate) fn minor_version(&self) -> MinorVersion {
-        MinorVersion { major: self.0.major, minor: self.0.minor }
+        MinorVersion {
+            major: self.0.major,
+            minor: self.0.minor,
+        }
     }
 
     /// The number of minor versions between two versions.
@@ -55,7 +70,13 @@ impl Version {
 
     /// The matching version of Kubernetes' staging modules: `1.36.3` → `v0.36.3`.
     pub(crate) fn staging(&self) -> String {
-        format!("v{}", semver::Version { major: 0, ..self.0.clone() })
+        format!(
+            "v{}",
+            semver::Version {
+                major: 0,
+                ..self.0.clone()
+            }
+        )
     }
 }
 
@@ -91,7 +112,8 @@ impl VersionRequest {
     /// Parses an exact or a minor version, with or without a leading `v`.
     pub fn parse(given: &str) -> Result<Self, ImageError> {
         if given.split('.').count() == 2 {
-            return Version::kubernetes(&format!("{given}.0")).map(|version| Self::minor_of(&version));
+            return Version::kubernetes(&format!("{given}.0"))
+                .map(|version| Self::minor_of(&version));
         }
         Version::kubernetes(given).map(Self::Exact)
     }
@@ -141,19 +163,44 @@ mod tests {
             ("v1.36.3", "v1.36.3", "1.36.3"),
             ("3.6.16", "v3.6.16", "3.6.16"),
             ("v1.38.0-beta.0", "v1.38.0-beta.0", "1.38.0-beta.0"),
-            ("v1.38.0-alpha.1.12+ab34", "v1.38.0-alpha.1.12+ab34", "1.38.0-alpha.1.12_ab34"),
+            (
+                "v1.38.0-alpha.1.12+ab34",
+                "v1.38.0-alpha.1.12+ab34",
+                "1.38.0-alpha.1.12_ab34",
+            ),
         ] {
             let version = Version::parse("Kubernetes version", given, "v1.36.3").expect(given);
-            assert_eq!((version.tagged().as_str(), version.in_image_tag().as_str()), (tagged, tag));
+            assert_eq!(
+                (version.tagged().as_str(), version.in_image_tag().as_str()),
+                (tagged, tag)
+            );
         }
-        assert_eq!(Version::parse("Kubernetes version", "v1.38.0-beta.0", "x").expect("one").staging(), "v0.38.0-beta.0");
+        assert_eq!(
+            Version::parse("Kubernetes version", "v1.38.0-beta.0", "x")
+                .expect("one")
+                .staging(),
+            "v0.38.0-beta.0"
+        );
     }
 
     #[test]
     fn refuses_what_is_none_and_shows_one() {
-        for given in ["", "v1.36", "latest", "1.36.x", "1.36.03", "1.36.3; rm -rf", "v1.36.3/../.."] {
-            let error = Version::parse("Kubernetes version", given, "v1.36.3").expect_err(given).to_string();
-            assert!(error.contains("v1.36.3") && error.contains(given), "{error}");
+        for given in [
+            "",
+            "v1.36",
+            "latest",
+            "1.36.x",
+            "1.36.03",
+            "1.36.3; rm -rf",
+            "v1.36.3/../..",
+        ] {
+            let error = Version::parse("Kubernetes version", given, "v1.36.3")
+                .expect_err(given)
+                .to_string();
+            assert!(
+                error.contains("v1.36.3") && error.contains(given),
+                "{error}"
+            );
         }
     }
 }

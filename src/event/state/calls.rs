@@ -76,7 +76,9 @@ impl Silence {
 
     /// When a gap began. A pause in the load is not part of a gap.
     fn began(&self, waits: Stamp) -> Stamp {
-        self.last.filter(|last| waits.since(*last) < Duration::from_nanos(TURN_NS)).unwrap_or(waits)
+        self.last
+            .filter(|last| waits.since(*last) < Duration::from_nanos(TURN_NS))
+            .unwrap_or(waits)
     }
 
     pub(super) fn called(&mut self, call: &ClientCall) {
@@ -87,7 +89,9 @@ impl Silence {
             return;
         }
         let from = self.began(waits);
-        let longest = self.longest.map_or(Duration::ZERO, |(from, to)| to.since(from));
+        let longest = self
+            .longest
+            .map_or(Duration::ZERO, |(from, to)| to.since(from));
         if call.ended.since(from) > longest {
             self.longest = Some((from, call.ended));
         }
@@ -98,8 +102,14 @@ impl Silence {
 impl Client {
     /// The average interval between its calls, up to now.
     fn turn(&self, now: Stamp) -> u64 {
-        let since = self.first.map_or(0, |first| now.mono.saturating_sub(first.mono));
-        if self.total > 3 { since / (self.total - 1) } else { TURN_NS }
+        let since = self
+            .first
+            .map_or(0, |first| now.mono.saturating_sub(first.mono));
+        if self.total > 3 {
+            since / (self.total - 1)
+        } else {
+            TURN_NS
+        }
     }
 
     pub(super) fn called(&mut self, call: &ClientCall) {
@@ -114,12 +124,20 @@ impl Client {
         };
         self.failed += u64::from(why.is_some() && !unknown);
         self.unknown += u64::from(unknown);
-        let kept = Kept { op: call.op, began: call.began, ended: call.ended, why, unknown };
+        let kept = Kept {
+            op: call.op,
+            began: call.began,
+            ended: call.ended,
+            why,
+            unknown,
+        };
         if kept.why.is_some() {
             let turns = Duration::from_nanos(2 * self.turn(call.began));
             let full = self.failures.len() == MOST_MARKS;
             match self.failures.last_mut() {
-                Some((last, times)) if last.unknown == unknown && kept.began <= last.ended.after(turns) => {
+                Some((last, times))
+                    if last.unknown == unknown && kept.began <= last.ended.after(turns) =>
+                {
                     last.ended = last.ended.max(kept.ended);
                     *times += 1;
                 }

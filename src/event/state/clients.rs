@@ -125,7 +125,12 @@ impl History {
     /// Adds a call that was published as event `seq`.
     pub fn called(&mut self, seq: u64, call: &ClientCall) {
         let acknowledged = call.end == CallEnd::Ok;
-        let probe = Probe { began: call.began, ended: call.ended, acknowledged, seq };
+        let probe = Probe {
+            began: call.began,
+            ended: call.ended,
+            acknowledged,
+            seq,
+        };
         if call.op == Op::Write && call.node.is_empty() {
             if self.api.len() == MOST {
                 self.api.pop_front();
@@ -142,15 +147,30 @@ impl History {
                 self.troubles.pop_front();
             }
             let unknown = matches!(call.end, CallEnd::Unknown { .. });
-            self.troubles.push_back(Trouble { client: call.client.clone(), ended: call.ended, unknown, why: why.clone() });
+            self.troubles.push_back(Trouble {
+                client: call.client.clone(),
+                ended: call.ended,
+                unknown,
+                why: why.clone(),
+            });
         }
-        let own = call.key.rsplit_once('/').filter(|_| call.key.starts_with("own/"));
+        let own = call
+            .key
+            .rsplit_once('/')
+            .filter(|_| call.key.starts_with("own/"));
         match own {
             Some((before, n)) => {
                 let n = n.parse().unwrap_or(0);
                 self.count(&call.client, n);
                 if acknowledged && call.op == Op::Write {
-                    self.keep_own(format!("{before}/"), Acked { n, ended: call.ended, seq });
+                    self.keep_own(
+                        format!("{before}/"),
+                        Acked {
+                            n,
+                            ended: call.ended,
+                            seq,
+                        },
+                    );
                 }
             }
             None => self.register(seq, call),
@@ -161,26 +181,44 @@ impl History {
     pub(super) fn restored(&mut self, backup: Stamp, now: Stamp) {
         self.undone.push((backup, now));
         for register in self.registers.values_mut() {
-            *register = Register { calls: VecDeque::new(), forgotten: Some(now) };
+            *register = Register {
+                calls: VecDeque::new(),
+                forgotten: Some(now),
+            };
         }
     }
 
     /// Was what was written at this time undone by a restore?
     pub fn is_undone(&self, written: Stamp) -> bool {
-        self.undone.iter().any(|(backup, restore)| *backup <= written && written < *restore)
+        self.undone
+            .iter()
+            .any(|(backup, restore)| *backup <= written && written < *restore)
     }
 
     /// The first number for a client that starts again. It skips numbers of calls that may have been made and were never reported.
     pub fn next(&self, client: &str) -> u64 {
-        self.next.get(client).map_or(1, |next| next + numbers::IN_FLIGHT)
+        self.next
+            .get(client)
+            .map_or(1, |next| next + numbers::IN_FLIGHT)
     }
 
     /// The earliest time at which this value can have been written, if no client has reported the write; `None` if no client can have written it.
     pub fn unreported(&self, key: &str, value: u64) -> Option<Stamp> {
-        let (writer, n) = if numbers::is_register(key) { numbers::origin(value) } else { (API, value) };
+        let (writer, n) = if numbers::is_register(key) {
+            numbers::origin(value)
+        } else {
+            (API, value)
+        };
         let known = self.writers.get(&writer)?;
         let most = known.last + 2 * numbers::IN_FLIGHT;
-        (1..=most).contains(&n).then_some(if n > known.last { known.began } else { Stamp { mono: 0, ..known.began } })
+        (1..=most).contains(&n).then_some(if n > known.last {
+            known.began
+        } else {
+            Stamp {
+                mono: 0,
+                ..known.began
+            }
+        })
     }
 
     fn count(&mut self, client: &str, n: u64) {
@@ -190,11 +228,21 @@ impl History {
 
     fn register(&mut self, seq: u64, call: &ClientCall) {
         if let (Op::Write, Some(value)) = (call.op, call.value) {
-            let (writer, n) = if numbers::is_register(&call.key) { numbers::origin(value) } else { (API, value) };
+            let (writer, n) = if numbers::is_register(&call.key) {
+                numbers::origin(value)
+            } else {
+                (API, value)
+            };
             self.count(&call.client, n);
-            let known = self.writers.entry(writer).or_insert(Numbered { last: n, began: call.began });
+            let known = self.writers.entry(writer).or_insert(Numbered {
+                last: n,
+                began: call.began,
+            });
             if n > known.last {
-                *known = Numbered { last: n, began: call.began };
+                *known = Numbered {
+                    last: n,
+                    began: call.began,
+                };
             }
         }
         let ended = match (&call.end, call.op) {
@@ -204,13 +252,19 @@ impl History {
             (CallEnd::Unknown { .. }, Op::Read) | (CallEnd::Failed { .. }, _) => return,
         };
         // reported late, and undone since
-        if self.undone.last().is_some_and(|(_, restore)| call.began < *restore) {
+        if self
+            .undone
+            .last()
+            .is_some_and(|(_, restore)| call.began < *restore)
+        {
             return;
         }
         let register = self.registers.entry(call.key.clone()).or_default();
         if register.calls.len() == MOST_CALLS {
             let old = register.calls.pop_front();
-            register.forgotten = register.forgotten.max(old.map(|old| old.ended.unwrap_or(old.began)));
+            register.forgotten = register
+                .forgotten
+                .max(old.map(|old| old.ended.unwrap_or(old.began)));
         }
         register.calls.push_back(RegisterCall {
             client: call.client.clone(),
@@ -243,26 +297,41 @@ impl History {
         let newer = self.probes.split_off(MOST / 2);
         let older = std::mem::take(&mut self.probes);
         let end = older.last().map(|probe| probe.ended);
-        let acks: Vec<Stamp> = older.iter().filter(|probe| probe.acknowledged).map(|probe| probe.ended).collect();
+        let acks: Vec<Stamp> = older
+            .iter()
+            .filter(|probe| probe.acknowledged)
+            .map(|probe| probe.ended)
+            .collect();
         // sorted by end time, so that neighbours can be found by binary search
         let neighbours = |at: Stamp| {
             let here = acks.partition_point(|ack| *ack < at);
             let after = acks[here..].iter().find(|ack| **ack > at);
-            (here.checked_sub(1).map(|before| acks[before]), after.copied())
+            (
+                here.checked_sub(1).map(|before| acks[before]),
+                after.copied(),
+            )
         };
         let mut last: Option<Stamp> = None;
         for probe in older {
             let (before, after) = neighbours(probe.ended);
-            let beside =
-                before.is_none_or(|before| probe.ended.since(before) > fine) || after.is_none_or(|after| after.since(probe.ended) > fine);
+            let beside = before.is_none_or(|before| probe.ended.since(before) > fine)
+                || after.is_none_or(|after| after.since(probe.ended) > fine);
             let alone = last.is_none_or(|last| probe.ended.since(last) >= fine);
             if beside || probe.acknowledged && alone {
-                last = if probe.acknowledged { Some(probe.ended) } else { last };
+                last = if probe.acknowledged {
+                    Some(probe.ended)
+                } else {
+                    last
+                };
                 self.probes.push(probe);
             }
         }
         // if this removed little, the next round has to drop shorter gaps too
-        let next = if self.probes.len() > MOST / 4 { fine * 2 } else { fine };
+        let next = if self.probes.len() > MOST / 4 {
+            fine * 2
+        } else {
+            fine
+        };
         self.probes.extend(newer);
         self.coarse = end.map(|end| (end, next));
     }
@@ -273,14 +342,27 @@ mod tests {
     use super::*;
 
     fn at(ms: u64) -> Stamp {
-        Stamp { mono: ms * 1_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: ms * 1_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     fn write(n: u64, ms: u64, end: CallEnd) -> ClientCall {
         let numbers::Write { key, value } = numbers::write("cp-1", 1, n);
         let (client, node) = ("writer cp-1".to_owned(), "cp-1".to_owned());
         let (began, ended) = (at(ms), at(ms + 5));
-        ClientCall { client, node, op: Op::Write, key, value: Some(value), began, ended, end, revision: n }
+        ClientCall {
+            client,
+            node,
+            op: Op::Write,
+            key,
+            value: Some(value),
+            began,
+            ended,
+            end,
+            revision: n,
+        }
     }
 
     #[test]
@@ -290,7 +372,14 @@ mod tests {
         history.called(1, &write(7, 100, CallEnd::Ok));
         history.called(2, &write(5, 90, CallEnd::Unknown { why: "late".into() }));
         assert_eq!(history.next("writer cp-1"), 8 + numbers::IN_FLIGHT);
-        assert_eq!(history.own["own/cp-1/"], [Acked { n: 7, ended: at(105), seq: 1 }]);
+        assert_eq!(
+            history.own["own/cp-1/"],
+            [Acked {
+                n: 7,
+                ended: at(105),
+                seq: 1
+            }]
+        );
         assert_eq!(history.registers["register/1"].calls[0].ended, None);
         assert_eq!(history.writers[&1].last, 5);
     }
@@ -305,11 +394,29 @@ mod tests {
         }
         assert!(history.probes.len() <= MOST, "{}", history.probes.len());
         assert!(history.own.values().map(Vec::len).sum::<usize>() <= MOST);
-        assert!(history.registers.values().all(|register| register.calls.len() <= MOST_CALLS && register.forgotten.is_some()));
-        let gap = history.probes.windows(2).map(|two| (two[1].ended.since(two[0].ended), two[1].seq)).max().expect("some");
-        assert_eq!(gap, (Duration::from_secs(3), 1_000), "the longest one is as it was");
+        assert!(
+            history
+                .registers
+                .values()
+                .all(|register| register.calls.len() <= MOST_CALLS && register.forgotten.is_some())
+        );
+        let gap = history
+            .probes
+            .windows(2)
+            .map(|two| (two[1].ended.since(two[0].ended), two[1].seq))
+            .max()
+            .expect("some");
+        assert_eq!(
+            gap,
+            (Duration::from_secs(3), 1_000),
+            "the longest one is as it was"
+        );
         let (until, fine) = history.coarse.expect("older writes were thinned out");
-        let wide = history.probes.windows(2).filter(|two| two[1].ended.since(two[0].ended) > fine * 2).count();
+        let wide = history
+            .probes
+            .windows(2)
+            .filter(|two| two[1].ended.since(two[0].ended) > fine * 2)
+            .count();
         assert_eq!(wide, 1, "dropped writes do not create a gap");
         assert!(until < history.probes.last().expect("some").ended);
     }

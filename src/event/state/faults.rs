@@ -60,16 +60,35 @@ pub struct Calls {
 }
 
 impl Faults {
-    pub(super) fn fault(&mut self, (task, id, what): (usize, &str, &str), moment: &FaultMoment, at: Stamp) {
-        let place = self.all.iter().rposition(|fault| fault.task == task && fault.id == id).unwrap_or_else(|| {
-            let (id, what) = (id.to_owned(), what.to_owned());
-            self.all.push(Fault { task, id, armed: at, began: None, ended: None, what, moments: Vec::new() });
-            self.all.len() - 1
-        });
+    pub(super) fn fault(
+        &mut self,
+        (task, id, what): (usize, &str, &str),
+        moment: &FaultMoment,
+        at: Stamp,
+    ) {
+        let place = self
+            .all
+            .iter()
+            .rposition(|fault| fault.task == task && fault.id == id)
+            .unwrap_or_else(|| {
+                let (id, what) = (id.to_owned(), what.to_owned());
+                self.all.push(Fault {
+                    task,
+                    id,
+                    armed: at,
+                    began: None,
+                    ended: None,
+                    what,
+                    moments: Vec::new(),
+                });
+                self.all.len() - 1
+            });
         let fault = &mut self.all[place];
         match moment {
             FaultMoment::Done { began, .. } => fault.began = Some(*began),
-            FaultMoment::Healed | FaultMoment::NeverTriggered | FaultMoment::NotApplicable { .. } => fault.ended = Some(at),
+            FaultMoment::Healed
+            | FaultMoment::NeverTriggered
+            | FaultMoment::NotApplicable { .. } => fault.ended = Some(at),
             // a fault that could not be healed stays active
             FaultMoment::Failed { .. } => fault.ended = fault.began.is_none().then_some(at),
             FaultMoment::Armed | FaultMoment::Injected { .. } => {}
@@ -84,7 +103,10 @@ impl Faults {
             self.forgotten = self.each.pop_front().map(|(_, call)| call.ended);
         }
         self.each.push_back((seq, call.clone()));
-        let calls = self.calls.entry((node.to_owned(), call.method.clone())).or_default();
+        let calls = self
+            .calls
+            .entry((node.to_owned(), call.method.clone()))
+            .or_default();
         calls.all += 1;
         match call.answered {
             Some(0) => calls.ok += 1,

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use super::joins::Explained;
 use super::members::FIRST_LIST;
 use super::{ClusterState, Down, KubeadmRun, LeaderTerm, Sight, Step, Stretch, slot};
-use crate::event::{Entry, EtcdSample, Event, FaultMoment, MemberId, Moment, NodeChange, Notice, Op, Role, Work};
+use crate::event::{
+    Entry, EtcdSample, Event, FaultMoment, MemberId, Moment, NodeChange, Notice, Op, Role, Work,
+};
 use crate::sys::clock::Stamp;
 
 /// Lines of kubeadm that are kept of each node; a join writes about 500.
@@ -21,42 +23,83 @@ impl ClusterState {
         match &entry.event {
             Event::CaseStarted { plan, .. } => self.patience = plan.patience,
             Event::Etcd { node, sample } => follow.extend(self.sample(entry.seq, node, sample)),
-            Event::Metrics { node, seen, metrics } => {
+            Event::Metrics {
+                node,
+                seen,
+                metrics,
+            } => {
                 self.measures.metrics(node, *seen, metrics);
                 follow.extend(self.metrics(entry.seq, node, *seen, metrics));
             }
-            Event::Used { node, component, seen, usage } => {
+            Event::Used {
+                node,
+                component,
+                seen,
+                usage,
+            } => {
                 self.node(node).lost = None;
                 self.measures.used(node, component, *seen, usage);
             }
             Event::Called { call } => {
                 self.history.called(entry.seq, call);
                 if call.op == Op::Write {
-                    if call.node.is_empty() { &mut self.api_silence } else { &mut self.silence }.called(call);
+                    if call.node.is_empty() {
+                        &mut self.api_silence
+                    } else {
+                        &mut self.silence
+                    }
+                    .called(call);
                 }
-                self.clients.entry(call.client.clone()).or_default().called(call);
+                self.clients
+                    .entry(call.client.clone())
+                    .or_default()
+                    .called(call);
             }
-            Event::Span { node, span, began, took } => {
-                let span = Stretch { kind: *span, began: *began, took: *took };
+            Event::Span {
+                node,
+                span,
+                began,
+                took,
+            } => {
+                let span = Stretch {
+                    kind: *span,
+                    began: *began,
+                    took: *took,
+                };
                 self.node(node).spans.push((span, entry.seq));
             }
             // in a recording, samples that led to this event may be missing
-            Event::Member { id, name, moment, seen } => {
+            Event::Member {
+                id,
+                name,
+                moment,
+                seen,
+            } => {
                 let life = self.lives.entry(*id).or_default();
                 if !name.is_empty() {
                     life.name.clone_from(name);
                     life.node.get_or_insert_with(|| name.clone());
                 }
-                life.moments.entry(*moment).or_insert(Sight { at: *seen, unsure: FIRST_LIST, seq: entry.seq });
+                life.moments.entry(*moment).or_insert(Sight {
+                    at: *seen,
+                    unsure: FIRST_LIST,
+                    seq: entry.seq,
+                });
             }
-            Event::Worked { work, began, took, .. } if work.is_of_cluster() => {
+            Event::Worked {
+                work, began, took, ..
+            } if work.is_of_cluster() => {
                 self.works.push((*work, *began, *took));
                 if *work == Work::Delete {
                     self.nodes.values_mut().for_each(|node| node.gone = true);
                 }
             }
             Event::Restored {} => {
-                let backup = self.works.iter().rfind(|(work, ..)| *work == Work::Backup).map_or(entry.at, |(_, began, _)| *began);
+                let backup = self
+                    .works
+                    .iter()
+                    .rfind(|(work, ..)| *work == Work::Backup)
+                    .map_or(entry.at, |(_, began, _)| *began);
                 self.history.restored(backup, entry.at);
             }
             Event::Proxied { node, call } => self.faults.proxied(entry.seq, node, call),
@@ -64,15 +107,31 @@ impl ClusterState {
                 NodeChange::AgentLost { why } => self.lose(node, why),
                 NodeChange::Removed => self.gone(node),
                 NodeChange::EtcdStopped { began } => {
-                    self.downs.push(Down { node: node.clone(), from: *began, told_back: None, back: None, fault: None });
+                    self.downs.push(Down {
+                        node: node.clone(),
+                        from: *began,
+                        told_back: None,
+                        back: None,
+                        fault: None,
+                    });
                 }
                 NodeChange::EtcdStarted => {
-                    for down in self.downs.iter_mut().filter(|down| down.node == *node && down.fault.is_none()) {
+                    for down in self
+                        .downs
+                        .iter_mut()
+                        .filter(|down| down.node == *node && down.fault.is_none())
+                    {
                         down.told_back.get_or_insert(entry.at);
                     }
                 }
             },
-            Event::Fault { index, id, what, moment, .. } => {
+            Event::Fault {
+                index,
+                id,
+                what,
+                moment,
+                ..
+            } => {
                 self.faults.fault((*index, id, what), moment, entry.at);
                 self.fault(&(*index, id.clone()), moment, entry.at);
             }
@@ -87,29 +146,50 @@ impl ClusterState {
     /// The time spans of joins whose nodes were never seen Ready; called when the nodes are no longer watched.
     pub(in crate::event) fn open_joins(&mut self) -> Vec<Event> {
         let open = self.under_way.rest();
-        open.iter().flat_map(|explained| self.explain(explained)).collect()
+        open.iter()
+            .flat_map(|explained| self.explain(explained))
+            .collect()
     }
 
     /// The span of the whole join comes last, so that a reader that sees it has all spans of the node.
     fn explain(&self, (node, stretches): &Explained) -> Vec<Event> {
-        let span = |stretch: &Stretch| Event::Span { node: node.clone(), span: stretch.kind, began: stretch.began, took: stretch.took };
-        let notes = slot::holders(&self.lives, node, stretches).into_iter().map(|text| Event::Note { text });
+        let span = |stretch: &Stretch| Event::Span {
+            node: node.clone(),
+            span: stretch.kind,
+            began: stretch.began,
+            took: stretch.took,
+        };
+        let notes = slot::holders(&self.lives, node, stretches)
+            .into_iter()
+            .map(|text| Event::Note { text });
         stretches.iter().map(span).chain(notes).collect()
     }
 
     fn track_init(&mut self, entry: &Entry) {
         match &entry.event {
-            Event::Worked { work: Work::Init, .. } => self.initialized = Some(entry.at),
-            Event::Inspected { after: Work::Init, inspection, .. } => self.first_control_plane = Some(Arc::new(inspection.clone())),
+            Event::Worked {
+                work: Work::Init, ..
+            } => self.initialized = Some(entry.at),
+            Event::Inspected {
+                after: Work::Init,
+                inspection,
+                ..
+            } => self.first_control_plane = Some(Arc::new(inspection.clone())),
             _ => {}
         }
     }
 
     fn track_interruptions(&mut self, entry: &Entry) {
-        let Event::Fault { id, moment, .. } = &entry.event else { return };
+        let Event::Fault { id, moment, .. } = &entry.event else {
+            return;
+        };
         match moment {
-            FaultMoment::Done { interrupts: true, .. } => drop(self.interruptions.insert(id.clone())),
-            FaultMoment::Healed if self.interruptions.remove(id) => self.interrupted_until = Some(entry.at),
+            FaultMoment::Done {
+                interrupts: true, ..
+            } => drop(self.interruptions.insert(id.clone())),
+            FaultMoment::Healed if self.interruptions.remove(id) => {
+                self.interrupted_until = Some(entry.at)
+            }
             _ => {}
         }
     }
@@ -117,7 +197,9 @@ impl ClusterState {
     /// Records which members a fault takes down, and when it lets them recover.
     fn fault(&mut self, fault: &(usize, String), moment: &FaultMoment, at: Stamp) {
         match moment {
-            FaultMoment::Done { began, down, lasts, .. } => {
+            FaultMoment::Done {
+                began, down, lasts, ..
+            } => {
                 let told_back = (!lasts).then_some(at);
                 self.downs.extend(down.iter().map(|node| Down {
                     node: node.clone(),
@@ -128,7 +210,11 @@ impl ClusterState {
                 }));
             }
             FaultMoment::Healed => {
-                for down in self.downs.iter_mut().filter(|down| down.fault.as_ref() == Some(fault)) {
+                for down in self
+                    .downs
+                    .iter_mut()
+                    .filter(|down| down.fault.as_ref() == Some(fault))
+                {
                     down.told_back.get_or_insert(at);
                 }
             }
@@ -154,10 +240,18 @@ impl ClusterState {
         self.now = entry.at;
         if entry.event.begins_cluster() {
             self.leaders.clear();
-            self.terms.extend(self.terms.last().map(|_| LeaderTerm { from: entry.at, leader: MemberId(0), term: 0 }));
+            self.terms.extend(self.terms.last().map(|_| LeaderTerm {
+                from: entry.at,
+                leader: MemberId(0),
+                term: 0,
+            }));
         }
         match &entry.event {
-            Event::NodeUp { node, address, role } => {
+            Event::NodeUp {
+                node,
+                address,
+                role,
+            } => {
                 let node = self.node(node);
                 node.replace(*address, entry.at);
                 node.has_member |= role.is_some_and(Role::has_member);
@@ -168,8 +262,16 @@ impl ClusterState {
                 self.has_kubeadm = true;
                 let node = self.node(node);
                 node.joining = command == "join";
-                node.kubeadm.push(KubeadmRun::new(if command.is_empty() { "kubeadm" } else { command }, entry.at));
-                node.moments.push((Step::KubeadmStarted, entry.at, entry.seq));
+                node.kubeadm.push(KubeadmRun::new(
+                    if command.is_empty() {
+                        "kubeadm"
+                    } else {
+                        command
+                    },
+                    entry.at,
+                ));
+                node.moments
+                    .push((Step::KubeadmStarted, entry.at, entry.seq));
                 self.joins += usize::from(command == "join");
                 if command == "reset" {
                     self.disturbed = Some(entry.at);
@@ -190,16 +292,31 @@ impl ClusterState {
                 }
                 node.lines.push_back((*seen, line.clone()));
             }
-            Event::Proxied { node, call } if call.method == "MemberAdd" && call.answered.is_some_and(|code| code != 0) => {
-                if let Some(run) = self.node(node).kubeadm.last_mut().filter(|run| run.ended.is_none()) {
+            Event::Proxied { node, call }
+                if call.method == "MemberAdd" && call.answered.is_some_and(|code| code != 0) =>
+            {
+                if let Some(run) = self
+                    .node(node)
+                    .kubeadm
+                    .last_mut()
+                    .filter(|run| run.ended.is_none())
+                {
                     run.add_was_refused = true;
                 }
             }
-            Event::KubeadmFinished { node, code, error, took, .. } => {
+            Event::KubeadmFinished {
+                node,
+                code,
+                error,
+                took,
+                ..
+            } => {
                 let node = self.node(node);
-                node.moments.push((Step::KubeadmFinished, entry.at, entry.seq));
+                node.moments
+                    .push((Step::KubeadmFinished, entry.at, entry.seq));
                 if let Some(run) = node.kubeadm.last_mut() {
-                    (run.ended, run.code, run.took, run.seq) = (Some(entry.at), *code, *took, entry.seq);
+                    (run.ended, run.code, run.took, run.seq) =
+                        (Some(entry.at), *code, *took, entry.seq);
                     run.error.clone_from(error);
                     if run.passed() {
                         run.tail.clear();
@@ -209,24 +326,42 @@ impl ClusterState {
                     node.joined = Some(entry.at);
                 }
             }
-            Event::Member { moment: Moment::Announced | Moment::Promoted, .. } if !self.has_kubeadm => self.joins += 1,
+            Event::Member {
+                moment: Moment::Announced | Moment::Promoted,
+                ..
+            } if !self.has_kubeadm => self.joins += 1,
             Event::Fault { id, moment, .. } => {
                 match moment {
-                    FaultMoment::Done { .. } | FaultMoment::Injected { .. } => drop(self.at_work.insert(id.clone())),
+                    FaultMoment::Done { .. } | FaultMoment::Injected { .. } => {
+                        drop(self.at_work.insert(id.clone()))
+                    }
                     FaultMoment::Healed => drop(self.at_work.remove(id)),
                     _ => return,
                 }
                 self.disturbed = Some(entry.at);
             }
-            Event::Worked { work, on, began, took } if !work.is_of_cluster() => {
+            Event::Worked {
+                work,
+                on,
+                began,
+                took,
+            } if !work.is_of_cluster() => {
                 let node = self.node(on);
                 node.works.push((*work, *began, *took));
                 if *work == Work::CreateNode {
                     node.made = Some(entry.at);
                 }
             }
-            Event::Noticed { node, seen, notice: Notice::EtcdLog { word, .. } } => self.node(node).etcd_says(*word, *seen),
-            Event::Noticed { node, seen, notice: Notice::ProcessStarted { component, times } } if component == "etcd" => {
+            Event::Noticed {
+                node,
+                seen,
+                notice: Notice::EtcdLog { word, .. },
+            } => self.node(node).etcd_says(*word, *seen),
+            Event::Noticed {
+                node,
+                seen,
+                notice: Notice::ProcessStarted { component, times },
+            } if component == "etcd" => {
                 self.node(node).etcd_runs = Some(*seen);
                 if *times > 1 {
                     self.disturbed = Some(*seen);
@@ -251,8 +386,12 @@ impl ClusterState {
             self.disturbed = Some(sample.seen);
         }
         if let Some(list) = &sample.members {
-            self.most_voters = self.most_voters.max(list.iter().filter(|member| !member.learner).count());
-            let unstarted = list.iter().any(|member| !member.learner && !member.started());
+            self.most_voters = self
+                .most_voters
+                .max(list.iter().filter(|member| !member.learner).count());
+            let unstarted = list
+                .iter()
+                .any(|member| !member.learner && !member.started());
             if std::mem::replace(&mut self.unstarted, unstarted) && !unstarted {
                 self.disturbed = Some(sample.seen);
             }

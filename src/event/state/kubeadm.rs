@@ -61,7 +61,11 @@ pub struct KubeadmRun {
 impl KubeadmRun {
     /// A command that has just begun.
     pub fn new(command: &str, began: Stamp) -> Self {
-        Self { command: command.to_owned(), began, ..Self::default() }
+        Self {
+            command: command.to_owned(),
+            began,
+            ..Self::default()
+        }
     }
 
     /// When it ended, if it is a `kubeadm join`.
@@ -77,7 +81,10 @@ impl KubeadmRun {
     /// The phase that its error names, or else the last one that it announced.
     pub fn phase(&self) -> Option<&str> {
         let announced = self.phases.last().map(|(phase, _)| phase.as_str());
-        self.error.as_deref().and_then(kubeadm::failed_phase).or(announced)
+        self.error
+            .as_deref()
+            .and_then(kubeadm::failed_phase)
+            .or(announced)
     }
 
     pub(super) fn line(&mut self, seen: Stamp, line: &str) {
@@ -108,7 +115,10 @@ impl KubeadmRun {
         }
 
         let refusal = Refusal::in_text(line);
-        self.add_was_refused |= matches!(refusal, Some(Refusal::TooManyLearners | Refusal::UnhealthyCluster | Refusal::NotEnoughStarted));
+        self.add_was_refused |= matches!(
+            refusal,
+            Some(Refusal::TooManyLearners | Refusal::UnhealthyCluster | Refusal::NotEnoughStarted)
+        );
     }
 
     /// Why it failed; `None` while it runs, and if it passed.
@@ -129,8 +139,15 @@ mod tests {
 
     #[test]
     fn the_last_lines_have_the_errors_and_not_the_stack() {
-        let errors = ["\t[ERROR Port-10250]: Port 10250 is in use", "error execution phase preflight"];
-        let stack = ["k8s.io/kubernetes/cmd/kubeadm/app.Run", "\tcmd/kubeadm/app/kubeadm.go:47", "main.main"];
+        let errors = [
+            "\t[ERROR Port-10250]: Port 10250 is in use",
+            "error execution phase preflight",
+        ];
+        let stack = [
+            "k8s.io/kubernetes/cmd/kubeadm/app.Run",
+            "\tcmd/kubeadm/app/kubeadm.go:47",
+            "main.main",
+        ];
         let mut run = KubeadmRun::default();
         for line in errors.into_iter().chain(stack) {
             run.line(Stamp::default(), line);
@@ -140,7 +157,10 @@ mod tests {
 
     #[test]
     fn the_phase_of_a_failure_is_the_one_that_kubeadm_names() {
-        let mut run = KubeadmRun { phases: vec![("kubelet-start".into(), Stamp::default())], ..KubeadmRun::default() };
+        let mut run = KubeadmRun {
+            phases: vec![("kubelet-start".into(), Stamp::default())],
+            ..KubeadmRun::default()
+        };
         assert_eq!(run.phase(), Some("kubelet-start"));
 
         run.error = Some("error execution phase etcd-join: too many learner members".into());

@@ -113,12 +113,19 @@ impl Activity<'_> {
 
 impl fmt::Display for Activity<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self::Kubeadm(run) = self else { return f.write_str(if self.is_busy() { "boots" } else { "up" }) };
+        let Self::Kubeadm(run) = self else {
+            return f.write_str(if self.is_busy() { "boots" } else { "up" });
+        };
         match (run.ended, run.phase()) {
             (None, None) => write!(f, "{} begins", run.command),
             (None, Some(phase)) => write!(f, "{}: {phase}", run.command),
             (Some(_), _) if run.passed() => write!(f, "{} done", run.command),
-            (Some(_), phase) => write!(f, "{} failed in {}", run.command, phase.unwrap_or("no phase")),
+            (Some(_), phase) => write!(
+                f,
+                "{} failed in {}",
+                run.command,
+                phase.unwrap_or("no phase")
+            ),
         }
     }
 }
@@ -128,34 +135,74 @@ impl NodeState {
     pub fn activity(&self) -> Option<(Activity<'_>, Stamp)> {
         if let Some(run) = self.kubeadm.last() {
             let phase = run.phases.last().map(|(_, at)| *at);
-            return Some((Activity::Kubeadm(run), run.ended.or(phase).unwrap_or(run.began)));
+            return Some((
+                Activity::Kubeadm(run),
+                run.ended.or(phase).unwrap_or(run.began),
+            ));
         }
-        self.up.map(|at| (Activity::Up, at)).or(self.made.map(|at| (Activity::Boots, at)))
+        self.up
+            .map(|at| (Activity::Up, at))
+            .or(self.made.map(|at| (Activity::Boots, at)))
     }
 
     /// The total time of one kind of work on it.
     pub fn took(&self, work: Work) -> Option<Duration> {
-        let all = self.works.iter().filter(|(of, ..)| *of == work).map(|(.., took)| *took);
+        let all = self
+            .works
+            .iter()
+            .filter(|(of, ..)| *of == work)
+            .map(|(.., took)| *took);
         all.reduce(|sum, took| sum + took)
     }
 
     /// When its etcd did not serve clients because of the publish timeout.
     pub fn late(&self, now: Stamp) -> impl Iterator<Item = (Stamp, Stamp)> {
-        self.processes.iter().filter(|process| process.late).map(move |process| (process.began, process.serves.unwrap_or(now)))
+        self.processes
+            .iter()
+            .filter(|process| process.late)
+            .map(move |process| (process.began, process.serves.unwrap_or(now)))
     }
 
     /// A new node replaces an earlier one of this name; only the history stays.
     pub(super) fn replace(&mut self, address: Ipv4Addr, up: Stamp) {
-        let Self { made, works, kubeadm, lines, lines_dropped, moments, spans, silent, processes, .. } = std::mem::take(self);
+        let Self {
+            made,
+            works,
+            kubeadm,
+            lines,
+            lines_dropped,
+            moments,
+            spans,
+            silent,
+            processes,
+            ..
+        } = std::mem::take(self);
         let (address, up) = (Some(address), Some(up));
-        *self = Self { address, made, up, works, kubeadm, lines, lines_dropped, moments, spans, silent, processes, ..Self::default() };
+        *self = Self {
+            address,
+            made,
+            up,
+            works,
+            kubeadm,
+            lines,
+            lines_dropped,
+            moments,
+            spans,
+            silent,
+            processes,
+            ..Self::default()
+        };
     }
 
     pub(super) fn etcd_says(&mut self, word: EtcdWord, seen: Stamp) {
         let full = self.processes.len() == MOST_PROCESSES;
         match (word, self.processes.last_mut()) {
             (EtcdWord::Starting, _) if !full => {
-                self.processes.push(Process { began: seen, late: false, serves: None });
+                self.processes.push(Process {
+                    began: seen,
+                    late: false,
+                    serves: None,
+                });
             }
             (EtcdWord::PublishFailed, Some(process)) => process.late = true,
             (EtcdWord::Serving, Some(process)) => drop(process.serves.get_or_insert(seen)),
@@ -169,8 +216,14 @@ impl NodeState {
         self.answers(sample);
         let turned = self.answered && self.status.is_some() != sample.status.is_some();
         self.answered |= sample.status.is_some();
-        self.list = sample.members.clone().map(|list| hold(self.list.take(), list, |a, b| a == b, sample.seen, seq));
-        self.status = sample.status.clone().map(|status| hold(self.status.take(), status, same, sample.seen, seq));
+        self.list = sample
+            .members
+            .clone()
+            .map(|list| hold(self.list.take(), list, |a, b| a == b, sample.seen, seq));
+        self.status = sample
+            .status
+            .clone()
+            .map(|status| hold(self.status.take(), status, same, sample.seen, seq));
         turned
     }
 
@@ -185,15 +238,35 @@ impl NodeState {
     }
 }
 
-fn hold<T>(before: Option<Held<T>>, value: T, same: impl Fn(&T, &T) -> bool, seen: Stamp, seq: u64) -> Held<T> {
+fn hold<T>(
+    before: Option<Held<T>>,
+    value: T,
+    same: impl Fn(&T, &T) -> bool,
+    seen: Stamp,
+    seq: u64,
+) -> Held<T> {
     match before {
-        Some(before) if same(&before.value, &value) => Held { value, last: seen, seq, samples: before.samples.saturating_add(1), ..before },
-        _ => Held { value, since: seen, last: seen, seq, samples: 1 },
+        Some(before) if same(&before.value, &value) => Held {
+            value,
+            last: seen,
+            seq,
+            samples: before.samples.saturating_add(1),
+            ..before
+        },
+        _ => Held {
+            value,
+            since: seen,
+            last: seen,
+            seq,
+            samples: 1,
+        },
     }
 }
 
 /// Equal apart from indexes and sizes, which grow all the time.
 fn same(a: &MemberStatus, b: &MemberStatus) -> bool {
-    let essence = |s: &MemberStatus| -> (MemberId, MemberId, MemberId, u64, bool) { (s.id, s.cluster, s.leader, s.term, s.learner) };
+    let essence = |s: &MemberStatus| -> (MemberId, MemberId, MemberId, u64, bool) {
+        (s.id, s.cluster, s.leader, s.term, s.learner)
+    };
     essence(a) == essence(b)
 }

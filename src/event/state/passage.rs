@@ -49,12 +49,18 @@ impl Passage {
     pub fn whole(&self) -> Option<Stretch> {
         let (began, ended) = (*self.began.first()?, *self.ended.last()?);
         let end = self.ready.map_or(ended, |ready| ready.max(ended));
-        Some(Stretch { kind: SpanKind::Join, began, took: end.since(began) })
+        Some(Stretch {
+            kind: SpanKind::Join,
+            began,
+            took: end.since(began),
+        })
     }
 
     /// What the node's join spent its time on, in order and without gaps; unexplained time is [`SpanKind::Rest`].
     pub fn stretches(&self) -> Vec<Stretch> {
-        let Some(&ended) = self.ended.last() else { return Vec::new() };
+        let Some(&ended) = self.ended.last() else {
+            return Vec::new();
+        };
         let end = self.ready.map_or(ended, |ready| ready.max(ended));
         let turns = self.turns();
         let mut all: Vec<Stretch> = Vec::new();
@@ -64,7 +70,11 @@ impl Passage {
             match all.last_mut() {
                 _ if took.is_zero() => {}
                 Some(last) if last.kind == *kind => last.took += took,
-                _ => all.push(Stretch { kind: *kind, began: *began, took }),
+                _ => all.push(Stretch {
+                    kind: *kind,
+                    began: *began,
+                    took,
+                }),
             }
         }
         all
@@ -76,7 +86,14 @@ impl Passage {
         let last = self.ended.last();
         for (run, at) in self.began.iter().enumerate() {
             // In a staged join, the later kubeadm commands continue with the files of the first one.
-            turns.push((*at, if run == 0 { SpanKind::Preflight } else { SpanKind::Prepare }));
+            turns.push((
+                *at,
+                if run == 0 {
+                    SpanKind::Preflight
+                } else {
+                    SpanKind::Prepare
+                },
+            ));
         }
         for (run, at) in self.ended.iter().enumerate() {
             let kind = match (Some(at) == last, run) {
@@ -89,15 +106,32 @@ impl Passage {
         }
         for (at, mark) in &self.marks {
             // fetching the configuration again belongs to the preparation
-            let again = *mark == SpanKind::Preflight && self.first(SpanKind::Prepare).is_some_and(|first| first < *at);
+            let again = *mark == SpanKind::Preflight
+                && self
+                    .first(SpanKind::Prepare)
+                    .is_some_and(|first| first < *at);
             turns.push((*at, if again { SpanKind::Prepare } else { *mark }));
         }
         let announced = self.first(SpanKind::EtcdStart);
-        let promoted = self.first(SpanKind::EtcdPublish).into_iter().chain(self.promoted).min();
-        let bootstrapping = self.marks.iter().rev().find(|(_, mark)| *mark == SpanKind::KubeletCertificate).map(|(at, _)| *at);
+        let promoted = self
+            .first(SpanKind::EtcdPublish)
+            .into_iter()
+            .chain(self.promoted)
+            .min();
+        let bootstrapping = self
+            .marks
+            .iter()
+            .rev()
+            .find(|(_, mark)| *mark == SpanKind::KubeletCertificate)
+            .map(|(at, _)| *at);
         if let Some(announced) = announced {
             // kubeadm 1.34.0 does not report the start of the member, only its promotion
-            let started = self.started.into_iter().chain(promoted).min().map(|at| at.max(announced));
+            let started = self
+                .started
+                .into_iter()
+                .chain(promoted)
+                .min()
+                .map(|at| at.max(announced));
             turns.extend(started.map(|at| (at, SpanKind::Promotion)));
             turns.extend(promoted.map(|at| (at.max(announced), SpanKind::EtcdPublish)));
             // kubeadm continues once all members serve; the time after that has no name
@@ -105,7 +139,12 @@ impl Passage {
         }
         if let Some(at) = bootstrapping {
             // the last restart of the API server while kubeadm waits for it
-            let restart = self.api_servers.iter().skip(1).rev().find(|start| **start > at);
+            let restart = self
+                .api_servers
+                .iter()
+                .skip(1)
+                .rev()
+                .find(|start| **start > at);
             if let Some(start) = restart {
                 turns.retain(|(turn, kind)| *kind != SpanKind::KubeletCertificate || turn >= start);
                 turns.push((at, SpanKind::ApiServerRestarts));
@@ -114,19 +153,29 @@ impl Passage {
         }
         turns.sort_by_key(|(at, _)| *at);
         // kubeadm did not wait for what happened after its end
-        turns.retain(|(at, kind)| last.is_none_or(|last| at < last) || *kind == SpanKind::ReadinessFloor);
+        turns.retain(|(at, kind)| {
+            last.is_none_or(|last| at < last) || *kind == SpanKind::ReadinessFloor
+        });
         turns
     }
 
     /// When its member began to serve, if kubeadm waited for that after the promotion.
     fn serving_late(&self, promoted: Option<Stamp>) -> Option<Stamp> {
         let promoted = promoted?;
-        let next = self.marks.iter().find(|(at, mark)| *at > promoted && *mark != SpanKind::EtcdPublish).map(|(at, _)| *at);
-        self.serving.filter(|at| *at > promoted && next.is_none_or(|next| *at < next))
+        let next = self
+            .marks
+            .iter()
+            .find(|(at, mark)| *at > promoted && *mark != SpanKind::EtcdPublish)
+            .map(|(at, _)| *at);
+        self.serving
+            .filter(|at| *at > promoted && next.is_none_or(|next| *at < next))
     }
 
     fn first(&self, wanted: SpanKind) -> Option<Stamp> {
-        self.marks.iter().find(|(_, mark)| *mark == wanted).map(|(at, _)| *at)
+        self.marks
+            .iter()
+            .find(|(_, mark)| *mark == wanted)
+            .map(|(at, _)| *at)
     }
 }
 
@@ -135,11 +184,17 @@ mod tests {
     use super::*;
 
     fn at(ms: u64) -> Stamp {
-        Stamp { mono: ms * 1_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: ms * 1_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     fn passage(marks: &[(u64, SpanKind)]) -> Passage {
-        let mut passage = Passage { began: vec![at(0)], ..Passage::default() };
+        let mut passage = Passage {
+            began: vec![at(0)],
+            ..Passage::default()
+        };
         for (ms, mark) in marks {
             passage.mark(at(*ms), *mark);
         }
@@ -152,9 +207,15 @@ mod tests {
         let sum: Duration = all.iter().map(|stretch| stretch.took).sum();
         assert_eq!(sum, whole.took, "they fill the whole: {all:?}");
         for pair in all.windows(2) {
-            assert_eq!(pair[1].began.since(pair[0].began), pair[0].took, "one after the other: {all:?}");
+            assert_eq!(
+                pair[1].began.since(pair[0].began),
+                pair[0].took,
+                "one after the other: {all:?}"
+            );
         }
-        all.iter().map(|stretch| (stretch.kind.as_str(), stretch.took.as_millis())).collect()
+        all.iter()
+            .map(|stretch| (stretch.kind.as_str(), stretch.took.as_millis()))
+            .collect()
     }
 
     /// The second of two parallel joins, in milliseconds as measured on 2 cores with kubeadm 1.36.3.
@@ -204,7 +265,11 @@ mod tests {
     fn a_publish_timeout_and_restarts_of_the_api_server_have_their_names() {
         let mut passage = second();
         passage.serving = None;
-        passage.marks.iter_mut().skip(6).for_each(|(at, _)| at.mono += 7_000_000_000);
+        passage
+            .marks
+            .iter_mut()
+            .skip(6)
+            .for_each(|(at, _)| at.mono += 7_000_000_000);
         passage.marks.last_mut().expect("marks").0.mono += 20_000_000_000;
         passage.ended = vec![at(46_000)];
         passage.ready = None;
@@ -246,9 +311,21 @@ mod tests {
 
     #[test]
     fn a_join_that_failed_or_hardly_began_is_told_as_far_as_it_came() {
-        let refused = Passage { ended: vec![at(121_000)], ..passage(&[(500, SpanKind::Prepare), (1_000, SpanKind::SlotWait)]) };
-        assert_eq!(shown(&refused), [("preflight", 500), ("prepare", 500), ("slot-wait", 120_000)]);
-        assert_eq!(shown(&Passage { ended: vec![at(10)], ..passage(&[]) }), [("preflight", 10)]);
+        let refused = Passage {
+            ended: vec![at(121_000)],
+            ..passage(&[(500, SpanKind::Prepare), (1_000, SpanKind::SlotWait)])
+        };
+        assert_eq!(
+            shown(&refused),
+            [("preflight", 500), ("prepare", 500), ("slot-wait", 120_000)]
+        );
+        assert_eq!(
+            shown(&Passage {
+                ended: vec![at(10)],
+                ..passage(&[])
+            }),
+            [("preflight", 10)]
+        );
         assert_eq!(passage(&[]).stretches(), [], "it has not ended");
         assert_eq!(Passage::default().whole(), None);
     }

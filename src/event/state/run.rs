@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{ClusterState, evidence};
-use crate::event::{Entry, Event, INVARIANTS, Judgement, Outcome, TaskPlan, UsedImage, Verdict, Work};
+use crate::event::{
+    Entry, Event, INVARIANTS, Judgement, Outcome, TaskPlan, UsedImage, Verdict, Work,
+};
 use crate::sys::clock::Stamp;
 
 /// Last lines of output that are kept of each task.
@@ -53,15 +55,27 @@ impl State {
             case.apply(entry, zero);
         }
         match &entry.event {
-            Event::RunStarted { run, joinder, engine, .. } => self.about = Some((run.clone(), joinder.clone(), engine.clone())),
+            Event::RunStarted {
+                run,
+                joinder,
+                engine,
+                ..
+            } => self.about = Some((run.clone(), joinder.clone(), engine.clone())),
             Event::CaseStarted { of, .. } => {
                 self.close(entry.at);
                 self.zero = Some(if *of > 1 { entry.at } else { began });
                 self.case = Case::begin(entry);
-                self.cluster = ClusterState { zero: self.zero, ..ClusterState::default() };
+                self.cluster = ClusterState {
+                    zero: self.zero,
+                    ..ClusterState::default()
+                };
                 self.earlier.clear();
                 // notes from before the first case belong to it
-                if self.done.is_empty() { self.notes.truncate(MOST_NOTES) } else { self.notes.clear() }
+                if self.done.is_empty() {
+                    self.notes.truncate(MOST_NOTES)
+                } else {
+                    self.notes.clear()
+                }
             }
             // a workflow can create another cluster after it has deleted one
             Event::NodeUp { .. } if self.removed => self.begin_another_cluster(),
@@ -99,7 +113,9 @@ impl State {
     }
 
     fn close(&mut self, at: Stamp) {
-        let Some(mut case) = self.case.take() else { return };
+        let Some(mut case) = self.case.take() else {
+            return;
+        };
         case.close(at);
         self.ended = Some(self.done.len());
         self.done.push(case);
@@ -115,9 +131,23 @@ impl State {
 
     /// Replaces the cluster's state. The old one is kept, since invariants are judged over all clusters of a case.
     fn begin_another_cluster(&mut self) {
-        let ClusterState { patience, joins, has_kubeadm, most_voters, .. } = self.cluster;
-        let next = ClusterState { zero: self.zero, patience, joins, has_kubeadm, most_voters, ..ClusterState::default() };
-        self.earlier.push(std::mem::replace(&mut self.cluster, next));
+        let ClusterState {
+            patience,
+            joins,
+            has_kubeadm,
+            most_voters,
+            ..
+        } = self.cluster;
+        let next = ClusterState {
+            zero: self.zero,
+            patience,
+            joins,
+            has_kubeadm,
+            most_voters,
+            ..ClusterState::default()
+        };
+        self.earlier
+            .push(std::mem::replace(&mut self.cluster, next));
         self.removed = false;
     }
 }
@@ -255,7 +285,10 @@ impl Seen {
         self.shown.iter().map(|Shown { seq, sample, last }| {
             let last = if *last { "last seen: " } else { "" };
             match sample {
-                Some((at, text)) => format!("{last}event {seq} at {:.1}s: {text}", at.since(self.zero).as_secs_f64()),
+                Some((at, text)) => format!(
+                    "{last}event {seq} at {:.1}s: {text}",
+                    at.since(self.zero).as_secs_f64()
+                ),
                 None => format!("event {seq}"),
             }
         })
@@ -337,7 +370,11 @@ impl Case {
             etcd,
             node_image: plan.node_image.map(|image| *image),
             upgrade_image: plan.upgrade_image.map(|image| *image),
-            custom: plan.replaced.into_iter().chain((plan.patience > 1).then(|| format!("limits × {}", plan.patience))).collect(),
+            custom: plan
+                .replaced
+                .into_iter()
+                .chain((plan.patience > 1).then(|| format!("limits × {}", plan.patience)))
+                .collect(),
             vars,
             is_old_record: !plan.requires_evidence,
             began: entry.at,
@@ -349,7 +386,10 @@ impl Case {
     /// Its name without the round.
     pub fn base(&self) -> &str {
         let round = format!(" round {}", self.round);
-        self.name.strip_suffix(&round).filter(|_| self.rounds > 1).unwrap_or(&self.name)
+        self.name
+            .strip_suffix(&round)
+            .filter(|_| self.rounds > 1)
+            .unwrap_or(&self.name)
     }
 
     /// Applies an event; displayed times are relative to `zero`.
@@ -363,30 +403,68 @@ impl Case {
                 task.state = TaskState::Running { began: entry.at };
                 task.ran = Some((entry.at, None));
             }
-            Event::TaskFinished { index, name, outcome, counts, took } => {
+            Event::TaskFinished {
+                index,
+                name,
+                outcome,
+                counts,
+                took,
+            } => {
                 let task = self.task(*index, name);
-                task.state = TaskState::Ended { outcome: outcome.clone(), counts: *counts, took: *took };
+                task.state = TaskState::Ended {
+                    outcome: outcome.clone(),
+                    counts: *counts,
+                    took: *took,
+                };
                 task.ran = task.ran.map(|(began, _)| (began, Some(entry.at)));
             }
-            Event::Output { index, node, line, .. } => {
+            Event::Output {
+                index, node, line, ..
+            } => {
                 let task = self.task(*index, "");
                 if task.tail.len() == TAIL {
                     task.tail.pop_front();
                 }
-                task.tail.push_back(if node.is_empty() { line.clone() } else { format!("{node}: {line}") });
+                task.tail.push_back(if node.is_empty() {
+                    line.clone()
+                } else {
+                    format!("{node}: {line}")
+                });
             }
-            Event::Judged { index, task, judgement } => {
-                let seen = Seen { judgement: judgement.clone(), shown: self.samples.shown(judgement), zero };
+            Event::Judged {
+                index,
+                task,
+                judgement,
+            } => {
+                let seen = Seen {
+                    judgement: judgement.clone(),
+                    shown: self.samples.shown(judgement),
+                    zero,
+                };
                 match (index, task.as_str()) {
                     (0, INVARIANTS) if self.is_old_record => {
-                        self.invariants.push(Seen { judgement: seen.judgement.of_old_record(), ..seen });
+                        self.invariants.push(Seen {
+                            judgement: seen.judgement.of_old_record(),
+                            ..seen
+                        });
                     }
                     (0, INVARIANTS) => self.invariants.push(seen),
                     _ => self.task(*index, task).judged(seen),
                 }
             }
-            Event::CaseFinished { failed, inconclusive, left, stopped, took, .. } => {
-                self.flags = Flags { failed: failed.is_some(), inconclusive: Some(*inconclusive), left: *left };
+            Event::CaseFinished {
+                failed,
+                inconclusive,
+                left,
+                stopped,
+                took,
+                ..
+            } => {
+                self.flags = Flags {
+                    failed: failed.is_some(),
+                    inconclusive: Some(*inconclusive),
+                    left: *left,
+                };
                 self.stopped = *stopped;
                 self.took = Some(*took);
             }
@@ -396,7 +474,9 @@ impl Case {
                     self.cluster = Some(on.clone());
                 }
                 // without Kubernetes, all founding members are created in one step
-                if work.is_of_cluster() || (*work == Work::Init && self.cluster.as_ref() == Some(on)) {
+                if work.is_of_cluster()
+                    || (*work == Work::Init && self.cluster.as_ref() == Some(on))
+                {
                     *self.works.entry(*work).or_default() += *took;
                 }
             }
@@ -406,11 +486,20 @@ impl Case {
 
     /// The task with that number; one that was not planned is added.
     fn task(&mut self, index: usize, name: &str) -> &mut Task {
-        let at = self.tasks.iter().position(|task| task.plan.index == index).unwrap_or_else(|| {
-            let plan = TaskPlan { index, name: name.to_owned(), limit: Duration::MAX, ..TaskPlan::default() };
-            self.tasks.push(Task::planned(plan));
-            self.tasks.len() - 1
-        });
+        let at = self
+            .tasks
+            .iter()
+            .position(|task| task.plan.index == index)
+            .unwrap_or_else(|| {
+                let plan = TaskPlan {
+                    index,
+                    name: name.to_owned(),
+                    limit: Duration::MAX,
+                    ..TaskPlan::default()
+                };
+                self.tasks.push(Task::planned(plan));
+                self.tasks.len() - 1
+            });
         &mut self.tasks[at]
     }
 
@@ -423,7 +512,11 @@ impl Case {
             CaseEnd::Failed
         } else if any(Task::stopped) {
             CaseEnd::Stopped
-        } else if self.flags.inconclusive.unwrap_or_else(|| self.verdicts(Verdict::Inconclusive) > 0) {
+        } else if self
+            .flags
+            .inconclusive
+            .unwrap_or_else(|| self.verdicts(Verdict::Inconclusive) > 0)
+        {
             CaseEnd::Inconclusive
         } else if self.flags.left || !self.left.is_empty() {
             CaseEnd::Left
@@ -434,13 +527,19 @@ impl Case {
 
     /// A node's name without the cluster's.
     pub fn short<'a>(&self, name: &'a str) -> &'a str {
-        let rest = self.cluster.as_deref().and_then(|cluster| name.strip_prefix(cluster)?.strip_prefix('-'));
+        let rest = self
+            .cluster
+            .as_deref()
+            .and_then(|cluster| name.strip_prefix(cluster)?.strip_prefix('-'));
         rest.filter(|rest| !rest.is_empty()).unwrap_or(name)
     }
 
     /// `text` without the cluster's name, which can differ between runs.
     pub fn without_cluster(&self, text: &str) -> String {
-        self.cluster.as_ref().map_or_else(|| text.to_owned(), |cluster| text.replace(&format!("{cluster}-"), ""))
+        self.cluster.as_ref().map_or_else(
+            || text.to_owned(),
+            |cluster| text.replace(&format!("{cluster}-"), ""),
+        )
     }
 
     /// The command that runs it again, if it was made from a user's file.
@@ -450,18 +549,30 @@ impl Case {
 
     /// Invariants with this verdict.
     pub fn invariants(&self, verdict: Verdict) -> impl Iterator<Item = &Seen> {
-        self.invariants.iter().filter(move |seen| seen.judgement.verdict == verdict)
+        self.invariants
+            .iter()
+            .filter(move |seen| seen.judgement.verdict == verdict)
     }
 
     /// Number of expectations with this verdict.
     pub fn verdicts(&self, verdict: Verdict) -> usize {
-        self.tasks.iter().flat_map(|task| &task.verdicts).filter(|seen| seen.judgement.verdict == verdict).count()
+        self.tasks
+            .iter()
+            .flat_map(|task| &task.verdicts)
+            .filter(|seen| seen.judgement.verdict == verdict)
+            .count()
     }
 }
 
 impl Task {
     fn planned(plan: TaskPlan) -> Self {
-        Self { plan, state: TaskState::Waiting, verdicts: Vec::new(), tail: VecDeque::new(), ran: None }
+        Self {
+            plan,
+            state: TaskState::Waiting,
+            verdicts: Vec::new(),
+            tail: VecDeque::new(),
+            ran: None,
+        }
     }
 
     /// Whether it makes the case fail.
@@ -479,9 +590,15 @@ impl Task {
 
     /// Why its step failed, if it did.
     pub fn trouble(&self) -> Option<String> {
-        let TaskState::Ended { outcome, .. } = &self.state else { return None };
+        let TaskState::Ended { outcome, .. } = &self.state else {
+            return None;
+        };
         let reason = outcome.reason()?;
-        Some(if let Outcome::NotStarted { .. } = outcome { format!("it could not be started: {reason}") } else { reason })
+        Some(if let Outcome::NotStarted { .. } = outcome {
+            format!("it could not be started: {reason}")
+        } else {
+            reason
+        })
     }
 
     /// Adds a verdict. If it fails after the task's end, as for a fault that lasts until the run's end, the task counts as failed.
@@ -500,23 +617,43 @@ impl Task {
 
 impl Samples {
     fn keep(&mut self, entry: &Entry, text: &str) {
-        let text: Arc<str> = self.texts.get(text).cloned().unwrap_or_else(|| Arc::from(text));
+        let text: Arc<str> = self
+            .texts
+            .get(text)
+            .cloned()
+            .unwrap_or_else(|| Arc::from(text));
         self.texts.insert(text.clone());
         if let Event::Etcd { sample, .. } = &entry.event
             && sample.members.is_some()
         {
             self.last_list = Some(entry.seq);
         }
-        self.by_number.insert(entry.seq, (evidence::seen(entry), text));
+        self.by_number
+            .insert(entry.seq, (evidence::seen(entry), text));
     }
 
     /// The samples that a verdict refers to. A verdict on the member list without any is shown with the last list seen before it: the list
     /// that it is based on was requested separately and is in no event.
     fn shown(&self, judgement: &Judgement) -> Vec<Shown> {
-        let shown = |seq: u64, last| Shown { seq, sample: self.by_number.get(&seq).cloned(), last };
-        if judgement.evidence.is_empty() && judgement.name == "members" && judgement.verdict != Verdict::Pass {
-            return self.last_list.map(|seq| shown(seq, true)).into_iter().collect();
+        let shown = |seq: u64, last| Shown {
+            seq,
+            sample: self.by_number.get(&seq).cloned(),
+            last,
+        };
+        if judgement.evidence.is_empty()
+            && judgement.name == "members"
+            && judgement.verdict != Verdict::Pass
+        {
+            return self
+                .last_list
+                .map(|seq| shown(seq, true))
+                .into_iter()
+                .collect();
         }
-        judgement.evidence.iter().map(|seq| shown(*seq, false)).collect()
+        judgement
+            .evidence
+            .iter()
+            .map(|seq| shown(*seq, false))
+            .collect()
     }
 }

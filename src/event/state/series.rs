@@ -28,7 +28,10 @@ impl Series {
     pub(super) fn push(&mut self, at: Stamp, value: u64) {
         let grown_before = self.points.last().map_or(0, |point| point.grown);
         // a counter's first value counts as growth; a smaller value than before means that its owner has restarted
-        let step = self.last.filter(|last| *last <= value).map_or(value, |last| value - last);
+        let step = self
+            .last
+            .filter(|last| *last <= value)
+            .map_or(value, |last| value - last);
         if self.last == Some(value)
             && let Some(point) = self.points.last_mut()
         {
@@ -36,7 +39,12 @@ impl Series {
             return;
         }
         self.last = Some(value);
-        self.points.push(Point { from: at, to: at, most: value, grown: grown_before.saturating_add(step) });
+        self.points.push(Point {
+            from: at,
+            to: at,
+            most: value,
+            grown: grown_before.saturating_add(step),
+        });
         if self.points.len() > MOST {
             self.thin();
         }
@@ -48,7 +56,12 @@ impl Series {
         let older = std::mem::replace(&mut self.points, Vec::with_capacity(MOST));
         self.points.extend(older.chunks(2).filter_map(|pair| {
             let (first, last) = (pair.first()?, pair.last()?);
-            Some(Point { from: first.from, to: last.to, most: first.most.max(last.most), grown: last.grown })
+            Some(Point {
+                from: first.from,
+                to: last.to,
+                most: first.most.max(last.most),
+                grown: last.grown,
+            })
         }));
         self.points.extend(newer);
     }
@@ -61,19 +74,33 @@ impl Series {
     /// The growth in that time.
     pub(super) fn grown(&self, from: Stamp, to: Stamp) -> Option<u64> {
         let last = self.within(from, to).last()?.grown;
-        let before = self.points.iter().rev().find(|point| point.from < from).map_or(0, |point| point.grown);
+        let before = self
+            .points
+            .iter()
+            .rev()
+            .find(|point| point.from < from)
+            .map_or(0, |point| point.grown);
         // if times are out of order the last one may be from before
         Some(last.saturating_sub(before))
     }
 
     /// The last value before that time.
     pub(super) fn before(&self, at: Stamp) -> Option<u64> {
-        self.points.iter().rev().find(|point| point.from < at).map(|point| point.most)
+        self.points
+            .iter()
+            .rev()
+            .find(|point| point.from < at)
+            .map(|point| point.most)
     }
 
     /// The values, each at the first and the last time it was seen.
     pub(super) fn levels(&self) -> Vec<(Stamp, f64)> {
-        let both = |point: &Point| [(point.from, float(point.most)), (point.to, float(point.most))];
+        let both = |point: &Point| {
+            [
+                (point.from, float(point.most)),
+                (point.to, float(point.most)),
+            ]
+        };
         let mut all: Vec<(Stamp, f64)> = self.points.iter().flat_map(both).collect();
         all.dedup();
         all
@@ -83,13 +110,20 @@ impl Series {
     pub(super) fn rates(&self) -> Vec<(Stamp, f64)> {
         let rate = |pair: &[Point]| {
             let seconds = pair[1].to.since(pair[0].to).as_secs_f64();
-            (seconds > 0.0).then(|| (pair[1].to, float(pair[1].grown.saturating_sub(pair[0].grown)) / seconds))
+            (seconds > 0.0).then(|| {
+                (
+                    pair[1].to,
+                    float(pair[1].grown.saturating_sub(pair[0].grown)) / seconds,
+                )
+            })
         };
         self.points.windows(2).filter_map(rate).collect()
     }
 
     fn within(&self, from: Stamp, to: Stamp) -> impl Iterator<Item = &Point> {
-        self.points.iter().filter(move |point| point.to >= from && point.from <= to)
+        self.points
+            .iter()
+            .filter(move |point| point.to >= from && point.from <= to)
     }
 }
 
@@ -103,7 +137,10 @@ mod tests {
     use super::*;
 
     fn at(s: u64) -> Stamp {
-        Stamp { mono: s * 1_000_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: s * 1_000_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     fn series(values: &[(u64, u64)]) -> Series {
@@ -123,7 +160,11 @@ mod tests {
         assert_eq!(level.most(at(6), at(9)), None);
         assert_eq!(level.before(at(3)), Some(30));
         let counter = series(&[(1, 100), (2, 150), (3, 170), (4, 30), (5, 50)]);
-        assert_eq!(counter.grown(at(2), at(3)), Some(70), "since the sample before");
+        assert_eq!(
+            counter.grown(at(2), at(3)),
+            Some(70),
+            "since the sample before"
+        );
         assert_eq!(counter.grown(at(4), at(5)), Some(50), "it restarted");
         assert_eq!(counter.grown(at(0), at(9)), Some(220));
     }
@@ -136,7 +177,11 @@ mod tests {
         }
         assert!(long.points.len() <= MOST, "{}", long.points.len());
         assert_eq!(long.most(at(0), at(3_600)), Some(1_000_000));
-        assert_eq!(long.most(at(3_500), at(3_599)), Some(3_599), "recent values keep their resolution");
+        assert_eq!(
+            long.most(at(3_500), at(3_599)),
+            Some(3_599),
+            "recent values keep their resolution"
+        );
         assert_eq!(long.most(at(3_590), at(3_595)), Some(3_595));
     }
 }

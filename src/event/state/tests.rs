@@ -7,18 +7,34 @@ use crate::sys::clock::Stamp;
 const COMPONENTS: [&str; 4] = ["node", "etcd", "kube-apiserver", "kubelet"];
 
 fn at(s: u64) -> Stamp {
-    Stamp { mono: s * 1_000_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+    Stamp {
+        mono: s * 1_000_000_000,
+        wall: jiff::Timestamp::UNIX_EPOCH,
+    }
 }
 
 fn list(members: u64) -> Vec<Member> {
-    (1..=members).map(|id| Member { id: MemberId(id), name: format!("cp-{id}"), ..Member::default() }).collect()
+    (1..=members)
+        .map(|id| Member {
+            id: MemberId(id),
+            name: format!("cp-{id}"),
+            ..Member::default()
+        })
+        .collect()
 }
 
 /// One second of events from five control planes, with values that change every second.
 fn second(record: &mut ClusterState, s: u64) {
     for id in 1..=5 {
         let node = format!("cp-{id}");
-        let status = MemberStatus { id: MemberId(id), leader: MemberId(1), term: 2, index: s * 20, db_size: s << 12, ..Default::default() };
+        let status = MemberStatus {
+            id: MemberId(id),
+            leader: MemberId(1),
+            term: 2,
+            index: s * 20,
+            db_size: s << 12,
+            ..Default::default()
+        };
         let sample = EtcdSample {
             seen: at(s),
             members: Some(list(5)),
@@ -40,12 +56,25 @@ fn second(record: &mut ClusterState, s: u64) {
         record.metrics(s, &node, at(s), &metrics);
         record.measures.metrics(&node, at(s), &metrics);
         for component in COMPONENTS {
-            let usage =
-                Usage { cpu_us: s * 12_345, rss: (s % 777) << 16, working_set: (s % 555) << 16, memory_peak: s << 10, ..Usage::default() };
+            let usage = Usage {
+                cpu_us: s * 12_345,
+                rss: (s % 777) << 16,
+                working_set: (s % 555) << 16,
+                memory_peak: s << 10,
+                ..Usage::default()
+            };
             record.measures.used(&node, component, at(s), &usage);
         }
-        let line = Event::KubeadmLine { node: node.clone(), seen: at(s), line: format!("line {s}") };
-        record.apply(&Entry { seq: s, at: at(s), event: line });
+        let line = Event::KubeadmLine {
+            node: node.clone(),
+            seen: at(s),
+            line: format!("line {s}"),
+        };
+        record.apply(&Entry {
+            seq: s,
+            at: at(s),
+            event: line,
+        });
     }
 }
 
@@ -53,11 +82,31 @@ fn second(record: &mut ClusterState, s: u64) {
 fn the_leader_of_a_new_cluster_counts_though_its_term_is_lower() {
     let mut record = ClusterState::default();
     let mut sample = |s, leader, term| {
-        let status = Some(MemberStatus { id: MemberId(leader), leader: MemberId(leader), term, ..Default::default() });
-        let sample = EtcdSample { seen: at(s), members: Some(list(3)), status, error: None, gap_ms: None, looks: 1, missed: 0 };
+        let status = Some(MemberStatus {
+            id: MemberId(leader),
+            leader: MemberId(leader),
+            term,
+            ..Default::default()
+        });
+        let sample = EtcdSample {
+            seen: at(s),
+            members: Some(list(3)),
+            status,
+            error: None,
+            gap_ms: None,
+            looks: 1,
+            missed: 0,
+        };
         record.sample(s, &format!("cp-{leader}"), &sample);
-        let leaders = (record.leader_at(at(s)), record.terms.last().map(|term| term.leader));
-        record.apply(&Entry { seq: s, at: at(s + 1), event: Event::Restored {} });
+        let leaders = (
+            record.leader_at(at(s)),
+            record.terms.last().map(|term| term.leader),
+        );
+        record.apply(&Entry {
+            seq: s,
+            at: at(s + 1),
+            event: Event::Restored {},
+        });
         leaders
     };
     assert_eq!(sample(1, 1, 7), (Some("cp-1".into()), Some(MemberId(1))));
@@ -75,7 +124,11 @@ fn an_hour_of_five_nodes_is_no_larger_than_half_an_hour() {
     assert!(whole < half * 3 / 2, "{half} and {whole} characters");
     assert!(whole < 24 << 20, "{whole} characters");
     let cpu = record.measures.of("etcd", Measure::Cpu, at(0), at(3_600));
-    assert_eq!(cpu.get("cp-3"), Some(&(3_600 * 12_345)), "the total is exact");
+    assert_eq!(
+        cpu.get("cp-3"),
+        Some(&(3_600 * 12_345)),
+        "the total is exact"
+    );
 }
 
 #[test]
@@ -89,10 +142,17 @@ fn clocks_that_jump_and_members_of_anywhere_break_nothing() {
             2 => random.u64(..),
             _ => seq * 1_000_000,
         };
-        let wall = jiff::Timestamp::from_second(random.i64(-377_705_023_201..=253_402_207_200)).expect("a time");
+        let wall = jiff::Timestamp::from_second(random.i64(-377_705_023_201..=253_402_207_200))
+            .expect("a time");
         let seen = Stamp { mono, wall };
         let node = format!("cp-{}", random.u8(..5));
-        let id = |random: &mut fastrand::Rng| MemberId(if random.bool() { random.u64(..4) } else { random.u64(..) });
+        let id = |random: &mut fastrand::Rng| {
+            MemberId(if random.bool() {
+                random.u64(..4)
+            } else {
+                random.u64(..)
+            })
+        };
         let status = random.bool().then(|| MemberStatus {
             id: id(&mut random),
             cluster: id(&mut random),
@@ -105,7 +165,11 @@ fn clocks_that_jump_and_members_of_anywhere_break_nothing() {
         let members = random.bool().then(|| {
             let member = |random: &mut fastrand::Rng| Member {
                 id: id(random),
-                name: if random.bool() { String::new() } else { node.clone() },
+                name: if random.bool() {
+                    String::new()
+                } else {
+                    node.clone()
+                },
                 peer_urls: vec![],
                 learner: random.bool(),
             };
@@ -130,7 +194,16 @@ fn clocks_that_jump_and_members_of_anywhere_break_nothing() {
         };
         record.metrics(seq, &node, seen, &metrics);
         record.measures.metrics(&node, seen, &metrics);
-        record.measures.used(&node, "etcd", seen, &Usage { cpu_us: random.u64(..1 << 60), rss: random.u64(..), ..Usage::default() });
+        record.measures.used(
+            &node,
+            "etcd",
+            seen,
+            &Usage {
+                cpu_us: random.u64(..1 << 60),
+                rss: random.u64(..),
+                ..Usage::default()
+            },
+        );
         record.measures.of("etcd", Measure::Cpu, seen, at(seq));
         record.measures.before("etcd", Measure::Rss, seen);
         record.measures.noise(at(0), seen);

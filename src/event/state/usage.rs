@@ -74,15 +74,29 @@ impl Measures {
     /// Adds a component's usage.
     pub fn used(&mut self, node: &str, component: &str, seen: Stamp, usage: &Usage) {
         let key = (node.to_owned(), component.to_owned());
-        let before = self.latest.get(&key).filter(|latest| latest.usage.cpu_us <= usage.cpu_us && latest.seen < seen);
+        let before = self
+            .latest
+            .get(&key)
+            .filter(|latest| latest.usage.cpu_us <= usage.cpu_us && latest.seen < seen);
         let cores = before.map(|latest| {
             let used = Duration::from_micros(usage.cpu_us - latest.usage.cpu_us);
             used.as_secs_f64() / seen.since(latest.seen).as_secs_f64()
         });
-        self.latest.insert(key, Latest { seen, usage: *usage, cores });
+        self.latest.insert(
+            key,
+            Latest {
+                seen,
+                usage: *usage,
+                cores,
+            },
+        );
         let mut push = |measure, value| self.push(node, component, measure, seen, value);
         push(Measure::Cpu, usage.cpu_us);
-        for (measure, value) in [(Measure::Rss, usage.rss), (Measure::WorkingSet, usage.working_set), (Measure::Peak, usage.memory_peak)] {
+        for (measure, value) in [
+            (Measure::Rss, usage.rss),
+            (Measure::WorkingSet, usage.working_set),
+            (Measure::Peak, usage.memory_peak),
+        ] {
             // the kernel reports 0 for values that it does not know
             if value > 0 {
                 push(measure, value);
@@ -93,13 +107,18 @@ impl Measures {
     /// Adds etcd's metrics.
     pub fn metrics(&mut self, node: &str, seen: Stamp, metrics: &EtcdMetrics) {
         let mut push = |measure, value| self.push(node, "etcd", measure, seen, value);
-        push(Measure::PeerBytes, metrics.peer_sent.saturating_add(metrics.peer_received));
+        push(
+            Measure::PeerBytes,
+            metrics.peer_sent.saturating_add(metrics.peer_received),
+        );
         // no database is empty: the metric is missing
         if metrics.db_size > 0 {
             push(Measure::DbSize, metrics.db_size);
         }
         if let Some(p99) = metrics.fsync_p99 {
-            let micros = Duration::try_from_secs_f64(p99.max(0.0)).unwrap_or(Duration::MAX).as_micros();
+            let micros = Duration::try_from_secs_f64(p99.max(0.0))
+                .unwrap_or(Duration::MAX)
+                .as_micros();
             push(Measure::FsyncP99, u64::try_from(micros).unwrap_or(u64::MAX));
         }
     }
@@ -122,19 +141,34 @@ impl Measures {
 
     /// A component's last value before that time, by node.
     pub fn before(&self, component: &str, measure: Measure, at: Stamp) -> BTreeMap<String, u64> {
-        let series = self.all.iter().filter(|((_, c, m), _)| c == component && *m == measure);
-        series.filter_map(|((node, ..), series)| Some((node.clone(), series.before(at)?))).collect()
+        let series = self
+            .all
+            .iter()
+            .filter(|((_, c, m), _)| c == component && *m == measure);
+        series
+            .filter_map(|((node, ..), series)| Some((node.clone(), series.before(at)?)))
+            .collect()
     }
 
     /// The nodes on which a component was measured shortly before that time.
     pub fn running_before(&self, component: &str, at: Stamp, within: Duration) -> BTreeSet<String> {
-        let since = Stamp { mono: at.mono.saturating_sub(u64::try_from(within.as_nanos()).unwrap_or(u64::MAX)), ..at };
-        self.of(component, Measure::Cpu, since, at).into_keys().collect()
+        let since = Stamp {
+            mono: at
+                .mono
+                .saturating_sub(u64::try_from(within.as_nanos()).unwrap_or(u64::MAX)),
+            ..at
+        };
+        self.of(component, Measure::Cpu, since, at)
+            .into_keys()
+            .collect()
     }
 
     /// The last usage of a node's components, by name.
     pub fn latest(&self, node: &str) -> impl Iterator<Item = (&str, &Latest)> {
-        self.latest.iter().filter(move |((of, _), _)| of == node).map(|((_, component), latest)| (component.as_str(), latest))
+        self.latest
+            .iter()
+            .filter(move |((of, _), _)| of == node)
+            .map(|((_, component), latest)| (component.as_str(), latest))
     }
 
     /// Forgets the last usage of a removed node.
@@ -143,10 +177,23 @@ impl Measures {
     }
 
     /// A component's amount in that time, by node: the maximum of a level, the growth of a counter.
-    pub fn of(&self, component: &str, measure: Measure, from: Stamp, to: Stamp) -> BTreeMap<String, u64> {
-        let series = self.all.iter().filter(|((_, c, m), _)| c == component && *m == measure);
+    pub fn of(
+        &self,
+        component: &str,
+        measure: Measure,
+        from: Stamp,
+        to: Stamp,
+    ) -> BTreeMap<String, u64> {
+        let series = self
+            .all
+            .iter()
+            .filter(|((_, c, m), _)| c == component && *m == measure);
         let amounts = series.filter_map(|((node, ..), series)| {
-            let amount = if measure.is_counter() { series.grown(from, to) } else { series.most(from, to) };
+            let amount = if measure.is_counter() {
+                series.grown(from, to)
+            } else {
+                series.most(from, to)
+            };
             Some((node.clone(), amount?))
         });
         amounts.collect()
@@ -155,36 +202,75 @@ impl Measures {
     /// Why times measured between `from` and `to` are unreliable, if so: too many missed samples, or a disk that was slow before.
     pub fn noise(&self, from: Stamp, to: Stamp) -> Option<Noise> {
         let missed = self.missed(from, to).map(|noise| noise.words);
-        let fsyncs = self.all.iter().filter(|((_, _, measure), _)| *measure == Measure::FsyncP99);
-        let slow = fsyncs.filter_map(|((node, ..), series)| Some((node, Duration::from_micros(series.before(from)?))));
-        let slow = slow.max_by_key(|(_, p99)| *p99).filter(|(_, p99)| *p99 > SLOW);
+        let fsyncs = self
+            .all
+            .iter()
+            .filter(|((_, _, measure), _)| *measure == Measure::FsyncP99);
+        let slow = fsyncs.filter_map(|((node, ..), series)| {
+            Some((node, Duration::from_micros(series.before(from)?)))
+        });
+        let slow = slow
+            .max_by_key(|(_, p99)| *p99)
+            .filter(|(_, p99)| *p99 > SLOW);
         let slow_disk = slow.is_some();
-        let disk =
-            |(node, p99)| format!("the disk was slow before anything was done: 99 % of etcd's fsyncs on {node} took up to {}", human(p99));
+        let disk = |(node, p99)| {
+            format!(
+                "the disk was slow before anything was done: 99 % of etcd's fsyncs on {node} took up to {}",
+                human(p99)
+            )
+        };
         let words: Vec<String> = missed.into_iter().chain(slow.map(disk)).collect();
-        (!words.is_empty()).then(|| Noise { words: words.join(", and "), slow_disk })
+        (!words.is_empty()).then(|| Noise {
+            words: words.join(", and "),
+            slow_disk,
+        })
     }
 
     /// Whether too many samples were missed between `from` and `to`, because the machine was busy.
     pub fn missed(&self, from: Stamp, to: Stamp) -> Option<Noise> {
         self.looks.iter().find_map(|(node, (_, _, made, late))| {
-            let (made, late) = (made.grown(from, to).unwrap_or(0), late.grown(from, to).unwrap_or(0));
+            let (made, late) = (
+                made.grown(from, to).unwrap_or(0),
+                late.grown(from, to).unwrap_or(0),
+            );
             let many = late * MISSED.1 > (made + late) * MISSED.0;
-            let words = || format!("{late} of {} samples of etcd on {node} could not be taken in time", made + late);
-            many.then(|| Noise { words: words(), slow_disk: false })
+            let words = || {
+                format!(
+                    "{late} of {} samples of etcd on {node} could not be taken in time",
+                    made + late
+                )
+            };
+            many.then(|| Noise {
+                words: words(),
+                slow_disk: false,
+            })
         })
     }
 
     /// Everything measured on a node: component, quantity, and values over time; growth per second for counters.
-    pub fn over_time(&self, node: &str) -> impl Iterator<Item = (&str, Measure, Vec<(Stamp, f64)>)> {
+    pub fn over_time(
+        &self,
+        node: &str,
+    ) -> impl Iterator<Item = (&str, Measure, Vec<(Stamp, f64)>)> {
         let own = self.all.iter().filter(move |((of, ..), _)| of == node);
         own.map(|((_, component, measure), series)| {
-            (component.as_str(), *measure, if measure.is_counter() { series.rates() } else { series.levels() })
+            (
+                component.as_str(),
+                *measure,
+                if measure.is_counter() {
+                    series.rates()
+                } else {
+                    series.levels()
+                },
+            )
         })
     }
 
     fn push(&mut self, node: &str, component: &str, measure: Measure, seen: Stamp, value: u64) {
-        self.all.entry((node.to_owned(), component.to_owned(), measure)).or_default().push(seen, value);
+        self.all
+            .entry((node.to_owned(), component.to_owned(), measure))
+            .or_default()
+            .push(seen, value);
     }
 }
 
@@ -193,23 +279,56 @@ mod tests {
     use super::*;
 
     fn at(s: u64) -> Stamp {
-        Stamp { mono: s * 1_000_000_000, wall: jiff::Timestamp::UNIX_EPOCH }
+        Stamp {
+            mono: s * 1_000_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     fn looks(s: u64, looks: u64, missed: u64) -> EtcdSample {
-        EtcdSample { seen: at(s), members: None, status: None, error: None, gap_ms: None, looks, missed }
+        EtcdSample {
+            seen: at(s),
+            members: None,
+            status: None,
+            error: None,
+            gap_ms: None,
+            looks,
+            missed,
+        }
     }
 
     #[test]
     fn amounts_are_by_node_and_kind() {
         let mut measures = Measures::default();
         for (s, cpu_us, rss) in [(1, 1_000, 50), (2, 3_000, 70), (3, 4_000, 60)] {
-            measures.used("cp-1", "etcd", at(s), &Usage { cpu_us, rss, ..Usage::default() });
+            measures.used(
+                "cp-1",
+                "etcd",
+                at(s),
+                &Usage {
+                    cpu_us,
+                    rss,
+                    ..Usage::default()
+                },
+            );
         }
-        assert_eq!(measures.of("etcd", Measure::Rss, at(0), at(9)), [("cp-1".to_owned(), 70)].into());
-        assert_eq!(measures.of("etcd", Measure::Cpu, at(2), at(3)), [("cp-1".to_owned(), 3_000)].into());
-        assert!(measures.of("etcd", Measure::Peak, at(0), at(9)).is_empty(), "the kernel reported none");
-        assert!(measures.of("kubelet", Measure::Rss, at(0), at(9)).is_empty());
+        assert_eq!(
+            measures.of("etcd", Measure::Rss, at(0), at(9)),
+            [("cp-1".to_owned(), 70)].into()
+        );
+        assert_eq!(
+            measures.of("etcd", Measure::Cpu, at(2), at(3)),
+            [("cp-1".to_owned(), 3_000)].into()
+        );
+        assert!(
+            measures.of("etcd", Measure::Peak, at(0), at(9)).is_empty(),
+            "the kernel reported none"
+        );
+        assert!(
+            measures
+                .of("kubelet", Measure::Rss, at(0), at(9))
+                .is_empty()
+        );
     }
 
     #[test]
@@ -218,12 +337,25 @@ mod tests {
         for (s, made, missed) in [(1, 20, 1), (2, 10, 10), (3, 20, 0)] {
             measures.looked("cp-1", &looks(s, made, missed));
         }
-        measures.looked("cp-2", &EtcdSample { error: Some("refused".into()), ..looks(3, 1, 60) });
+        measures.looked(
+            "cp-2",
+            &EtcdSample {
+                error: Some("refused".into()),
+                ..looks(3, 1, 60)
+            },
+        );
         let said = measures.noise(at(2), at(2)).map(|noise| noise.words);
-        assert_eq!(said.as_deref(), Some("10 of 20 samples of etcd on cp-1 could not be taken in time"));
+        assert_eq!(
+            said.as_deref(),
+            Some("10 of 20 samples of etcd on cp-1 could not be taken in time")
+        );
         assert_eq!(measures.noise(at(3), at(3)), None);
         measures.looked("cp-2", &looks(4, 1, 7));
-        assert_eq!(measures.noise(at(4), at(4)), None, "it was the first answer after a silence");
+        assert_eq!(
+            measures.noise(at(4), at(4)),
+            None,
+            "it was the first answer after a silence"
+        );
         measures.looked("cp-2", &looks(5, 1, 7));
         assert!(measures.noise(at(5), at(5)).is_some());
     }
@@ -231,11 +363,18 @@ mod tests {
     #[test]
     fn a_slow_disk_counts_only_as_it_was_before() {
         let mut measures = Measures::default();
-        let metrics = |p99| EtcdMetrics { fsync_p99: Some(p99), ..EtcdMetrics::default() };
+        let metrics = |p99| EtcdMetrics {
+            fsync_p99: Some(p99),
+            ..EtcdMetrics::default()
+        };
         measures.metrics("cp-1", at(1), &metrics(0.512));
         measures.metrics("cp-1", at(5), &metrics(1.024));
         let said = measures.noise(at(2), at(9)).expect("noise").words;
         assert!(said.contains("fsyncs on cp-1 took up to 512ms"), "{said}");
-        assert_eq!(measures.noise(at(1), at(9)), None, "the task itself made the disk slow");
+        assert_eq!(
+            measures.noise(at(1), at(9)),
+            None,
+            "the task itself made the disk slow"
+        );
     }
 }

@@ -57,9 +57,21 @@ impl Rules {
     /// The number of voters, itself included, to which a member must have been connected for [`CONNECTED_FOR`] before it adds another.
     /// All of them; since etcd-io/etcd#21667 (3.5.30, 3.6.11, 3.7.0), the quorum that includes the new member.
     pub fn connections_needed(&self, voters: usize) -> usize {
-        let Version { major, minor, patch, .. } = self.version;
-        let wants_quorum = matches!((major, minor, patch), (3, 5, 30..) | (3, 6, 11..) | (3, 7.., _) | (4.., _, _));
-        if wants_quorum && voters > 1 { quorum(voters + 1) } else { voters }
+        let Version {
+            major,
+            minor,
+            patch,
+            ..
+        } = self.version;
+        let wants_quorum = matches!(
+            (major, minor, patch),
+            (3, 5, 30..) | (3, 6, 11..) | (3, 7.., _) | (4.., _, _)
+        );
+        if wants_quorum && voters > 1 {
+            quorum(voters + 1)
+        } else {
+            voters
+        }
     }
 
     /// Whether listing members needs a quorum. Before 3.5, each member returns its own list.
@@ -97,14 +109,21 @@ const REJECTED: [i32; 7] = [3, 5, 7, 8, 9, 11, 16];
 impl Failure {
     /// Classifies etcd's answer.
     pub fn refused(code: i32, message: &str) -> Self {
-        Self::Refused { code, why: Refusal::in_text(message) }
+        Self::Refused {
+            code,
+            why: Refusal::in_text(message),
+        }
     }
 
     /// Whether the call certainly had no effect, and will have none.
     pub fn is_final(self) -> bool {
         match self {
             // the code is `Unavailable` in 3.5, and `FailedPrecondition` in 3.6
-            Self::NotSent | Self::Refused { why: Some(Refusal::Learner), .. } => true,
+            Self::NotSent
+            | Self::Refused {
+                why: Some(Refusal::Learner),
+                ..
+            } => true,
             Self::NoAnswer => false,
             Self::Refused { code, .. } => REJECTED.contains(&code),
         }
@@ -113,7 +132,11 @@ impl Failure {
     /// Whether the same call can succeed later.
     pub fn is_temporary(self) -> bool {
         match self {
-            Self::NotSent | Self::Refused { why: Some(Refusal::Learner), .. } => false,
+            Self::NotSent
+            | Self::Refused {
+                why: Some(Refusal::Learner),
+                ..
+            } => false,
             Self::NoAnswer | Self::Refused { why: Some(_), .. } => true,
             Self::Refused { code, why: None } => !REJECTED.contains(&code),
         }
@@ -151,12 +174,18 @@ const REFUSALS: [(&str, Refusal); 6] = [
 impl Refusal {
     /// The refusal that a text contains: etcd's own message, or an error or log line of kubeadm that repeats it.
     pub fn in_text(text: &str) -> Option<Self> {
-        REFUSALS.iter().find(|(part, _)| text.contains(part)).map(|(_, refusal)| *refusal)
+        REFUSALS
+            .iter()
+            .find(|(part, _)| text.contains(part))
+            .map(|(_, refusal)| *refusal)
     }
 
     /// The part of etcd's message by which it is recognized.
     pub fn text(self) -> &'static str {
-        REFUSALS.iter().find(|(_, refusal)| *refusal == self).map_or("", |(part, _)| part)
+        REFUSALS
+            .iter()
+            .find(|(_, refusal)| *refusal == self)
+            .map_or("", |(part, _)| part)
     }
 }
 
@@ -173,7 +202,11 @@ impl Alarm {
     /// Reads `memberID:1 alarm:NOSPACE ` (`AlarmMember.String`; 3.5.16, 3.6.16); `None` for an error that is not an alarm.
     pub fn of(error: &str) -> Option<Self> {
         let (_, name) = error.split_once("alarm:")?;
-        Some(if name.trim() == "NOSPACE" { Self::NoSpace } else { Self::Corrupt })
+        Some(if name.trim() == "NOSPACE" {
+            Self::NoSpace
+        } else {
+            Self::Corrupt
+        })
     }
 }
 
@@ -203,9 +236,21 @@ pub const LOG: [(&str, LogMessage, &str); 7] = [
     ("starting an etcd server", LogMessage::Starting, ""),
     ("added member", LogMessage::Added, "added-peer-id"),
     ("promote member", LogMessage::Promoted, "promoted-member-id"),
-    ("removed member", LogMessage::Removed, "removed-remote-peer-id"),
-    ("published local member to cluster through raft", LogMessage::Published, "local-member-id"),
-    ("failed to publish local member to cluster through raft", LogMessage::PublishFailed, "local-member-id"),
+    (
+        "removed member",
+        LogMessage::Removed,
+        "removed-remote-peer-id",
+    ),
+    (
+        "published local member to cluster through raft",
+        LogMessage::Published,
+        "local-member-id",
+    ),
+    (
+        "failed to publish local member to cluster through raft",
+        LogMessage::PublishFailed,
+        "local-member-id",
+    ),
     ("ready to serve client requests", LogMessage::Serving, ""),
 ];
 
@@ -225,10 +270,17 @@ mod tests {
             ("3.7.0", [1, 2, 3, 3, 4, 5]),
         ] {
             let rules = Rules::of(version).expect("a version");
-            assert_eq!([1, 2, 3, 4, 5, 7].map(|voters| rules.connections_needed(voters)), want, "{version}");
+            assert_eq!(
+                [1, 2, 3, 4, 5, 7].map(|voters| rules.connections_needed(voters)),
+                want,
+                "{version}"
+            );
         }
         assert!(Rules::of("3.6.0").is_ok_and(|rules| rules.knows_max_learners()));
-        assert!(Rules::of("3.5.31").is_ok_and(|rules| !rules.knows_max_learners() && rules.lists_by_quorum()));
+        assert!(
+            Rules::of("3.5.31")
+                .is_ok_and(|rules| !rules.knows_max_learners() && rules.lists_by_quorum())
+        );
         assert!(Rules::of("").is_err());
     }
 
@@ -240,24 +292,67 @@ mod tests {
     #[test]
     fn a_refusal_says_whether_to_try_again_and_whether_anything_was_done() {
         for (code, message, why, temporary, is_final) in [
-            (9, "too many learner members in cluster", Some(Refusal::TooManyLearners), true, true),
-            (14, "unhealthy cluster", Some(Refusal::UnhealthyCluster), true, false),
-            (9, "can only promote a learner member which is in sync with leader", Some(Refusal::NotInSync), true, true),
+            (
+                9,
+                "too many learner members in cluster",
+                Some(Refusal::TooManyLearners),
+                true,
+                true,
+            ),
+            (
+                14,
+                "unhealthy cluster",
+                Some(Refusal::UnhealthyCluster),
+                true,
+                false,
+            ),
+            (
+                9,
+                "can only promote a learner member which is in sync with leader",
+                Some(Refusal::NotInSync),
+                true,
+                true,
+            ),
             (9, "can only promote a learner member", None, false, true),
-            (9, "re-configuration failed due to not enough started members", Some(Refusal::NotEnoughStarted), true, true),
+            (
+                9,
+                "re-configuration failed due to not enough started members",
+                Some(Refusal::NotEnoughStarted),
+                true,
+                true,
+            ),
             (9, "Peer URLs already exists", None, false, true),
             (5, "member not found", None, false, true),
-            (8, "too many requests", Some(Refusal::TooManyRequests), true, true),
+            (
+                8,
+                "too many requests",
+                Some(Refusal::TooManyRequests),
+                true,
+                true,
+            ),
             (8, "mvcc: database space exceeded", None, false, true),
-            (14, "rpc not supported for learner", Some(Refusal::Learner), false, true),
+            (
+                14,
+                "rpc not supported for learner",
+                Some(Refusal::Learner),
+                false,
+                true,
+            ),
             (14, "leader changed", None, true, false),
             (4, "context deadline exceeded", None, true, false),
         ] {
             let failure = Failure::refused(code, &format!("etcdserver: {message}"));
             assert_eq!(failure, Failure::Refused { code, why }, "{message}");
-            assert_eq!((failure.is_temporary(), failure.is_final()), (temporary, is_final), "{message}");
+            assert_eq!(
+                (failure.is_temporary(), failure.is_final()),
+                (temporary, is_final),
+                "{message}"
+            );
         }
-        assert_eq!(Refusal::in_text("Failed to add etcd member: etcdserver: unhealthy cluster"), Some(Refusal::UnhealthyCluster));
+        assert_eq!(
+            Refusal::in_text("Failed to add etcd member: etcdserver: unhealthy cluster"),
+            Some(Refusal::UnhealthyCluster)
+        );
     }
 
     #[test]

@@ -11,14 +11,26 @@ pub const ADDING_MEMBER: &str = "[etcd] Adding etcd member";
 
 /// Texts in kubeadm's lines, and the part of a join that begins with them.
 const WORDS: [(&str, SpanKind); 8] = [
-    ("[preflight] Discovering cluster-info", SpanKind::Discovery),    // cmd/join.go
-    ("[preflight] Fetching init configuration", SpanKind::Preflight), // cmd/join.go
-    ("Failed to add etcd member: ", SpanKind::SlotWait),              // util/etcd/etcd.go
-    ("[etcd] Announced new etcd member", SpanKind::EtcdStart),        // phases/etcd/local.go
-    ("[etcd] The learner was promoted", SpanKind::EtcdPublish),       // util/etcd/etcd.go
-    ("[etcd] Waiting for the new etcd member to join the cluster", SpanKind::EtcdPublish), // phases/etcd/local.go
-    ("[kubelet-start] Waiting for the kubelet to perform the TLS", SpanKind::KubeletCertificate), // cmd/phases/join/kubelet.go
-    ("[kubelet-check] Waiting for a healthy kubelet", SpanKind::KubeletCertificate), // util/apiclient/wait.go
+    ("[preflight] Discovering cluster-info", SpanKind::Discovery), // cmd/join.go
+    (
+        "[preflight] Fetching init configuration",
+        SpanKind::Preflight,
+    ), // cmd/join.go
+    ("Failed to add etcd member: ", SpanKind::SlotWait),           // util/etcd/etcd.go
+    ("[etcd] Announced new etcd member", SpanKind::EtcdStart),     // phases/etcd/local.go
+    ("[etcd] The learner was promoted", SpanKind::EtcdPublish),    // util/etcd/etcd.go
+    (
+        "[etcd] Waiting for the new etcd member to join the cluster",
+        SpanKind::EtcdPublish,
+    ), // phases/etcd/local.go
+    (
+        "[kubelet-start] Waiting for the kubelet to perform the TLS",
+        SpanKind::KubeletCertificate,
+    ), // cmd/phases/join/kubelet.go
+    (
+        "[kubelet-check] Waiting for a healthy kubelet",
+        SpanKind::KubeletCertificate,
+    ), // util/apiclient/wait.go
 ];
 
 /// The part of a join that begins with this line, if any.
@@ -27,7 +39,8 @@ pub fn part(line: &str) -> Option<SpanKind> {
         return Some(*part);
     }
     match phase(line)? {
-        "download-certs" | "certs" | "kubeconfig" | "control-plane" | "check-etcd" | "kubelet-start" => Some(SpanKind::Prepare),
+        "download-certs" | "certs" | "kubeconfig" | "control-plane" | "check-etcd"
+        | "kubelet-start" => Some(SpanKind::Prepare),
         "mark-control-plane" | "control-plane-check" => Some(SpanKind::ReadinessFloor),
         _ => None,
     }
@@ -36,13 +49,21 @@ pub fn part(line: &str) -> Option<SpanKind> {
 /// The phase of a line: `[etcd] Waiting …` gives `etcd`. Log lines of `--v` begin with `I0512 12:00:00` instead.
 pub fn phase(line: &str) -> Option<&str> {
     let inside = line.strip_prefix('[')?.split_once(']')?.0;
-    let plain = !inside.is_empty() && inside.bytes().all(|b| b.is_ascii_lowercase() || b == b'-' || b == b'/');
+    let plain = !inside.is_empty()
+        && inside
+            .bytes()
+            .all(|b| b.is_ascii_lowercase() || b == b'-' || b == b'/');
     (plain && inside != "apiclient").then_some(inside)
 }
 
 /// Whether an error only says that a wait timed out, but not what it waited for. The texts are from Go's `context` and `wait`.
 pub fn is_only_a_timeout(reason: &str) -> bool {
-    ["timed out waiting for the condition", "context deadline exceeded", "context canceled"].contains(&reason)
+    [
+        "timed out waiting for the condition",
+        "context deadline exceeded",
+        "context canceled",
+    ]
+    .contains(&reason)
 }
 
 /// `kubeadm join` found no API server that it can trust (`discovery/discovery.go`). This and the next three were seen with 1.34.4 and 1.36.3.
@@ -56,7 +77,10 @@ pub const NO_CERTIFICATE: &str = "failed while waiting for TLS bootstrap";
 
 /// When kubeadm failed, for a message.
 pub fn in_phase(phase: Option<&str>) -> String {
-    phase.map_or_else(|| "before its first phase".to_owned(), |phase| format!("in phase {phase}"))
+    phase.map_or_else(
+        || "before its first phase".to_owned(),
+        |phase| format!("in phase {phase}"),
+    )
 }
 
 #[cfg(test)]
@@ -66,20 +90,47 @@ mod tests {
     #[test]
     fn lines_of_a_real_join_are_marked() {
         for (line, want) in [
-            ("I1201 14:47:09.350138      99 join.go:553] [preflight] Discovering cluster-info", Some(SpanKind::Discovery)),
-            ("I1201 14:47:09.363684      99 join.go:567] [preflight] Fetching init configuration", Some(SpanKind::Preflight)),
-            ("[certs] Generating \"apiserver\" certificate and key", Some(SpanKind::Prepare)),
-            ("I1201 14:47:10.4 99 etcd.go:518] Failed to add etcd member: etcdserver: unhealthy cluster", Some(SpanKind::SlotWait)),
-            ("[etcd] Announced new etcd member joining to the existing etcd cluster", Some(SpanKind::EtcdStart)),
+            (
+                "I1201 14:47:09.350138      99 join.go:553] [preflight] Discovering cluster-info",
+                Some(SpanKind::Discovery),
+            ),
+            (
+                "I1201 14:47:09.363684      99 join.go:567] [preflight] Fetching init configuration",
+                Some(SpanKind::Preflight),
+            ),
+            (
+                "[certs] Generating \"apiserver\" certificate and key",
+                Some(SpanKind::Prepare),
+            ),
+            (
+                "I1201 14:47:10.4 99 etcd.go:518] Failed to add etcd member: etcdserver: unhealthy cluster",
+                Some(SpanKind::SlotWait),
+            ),
+            (
+                "[etcd] Announced new etcd member joining to the existing etcd cluster",
+                Some(SpanKind::EtcdStart),
+            ),
             (
                 "I1201 14:47:18.4 99 etcd.go:667] [etcd] The learner was promoted as a voting member: 5355b691dff93af0",
                 Some(SpanKind::EtcdPublish),
             ),
-            ("[kubelet-start] Starting the kubelet", Some(SpanKind::Prepare)),
-            ("[kubelet-start] Waiting for the kubelet to perform the TLS Bootstrap", Some(SpanKind::KubeletCertificate)),
-            ("[mark-control-plane] Marking the node cp-3 as control-plane by adding the labels: [x]", Some(SpanKind::ReadinessFloor)),
+            (
+                "[kubelet-start] Starting the kubelet",
+                Some(SpanKind::Prepare),
+            ),
+            (
+                "[kubelet-start] Waiting for the kubelet to perform the TLS Bootstrap",
+                Some(SpanKind::KubeletCertificate),
+            ),
+            (
+                "[mark-control-plane] Marking the node cp-3 as control-plane by adding the labels: [x]",
+                Some(SpanKind::ReadinessFloor),
+            ),
             ("[preflight] Running pre-flight checks", None),
-            ("I1201 14:47:10.2 99 local.go:72] [etcd] Checking etcd cluster health", None),
+            (
+                "I1201 14:47:10.2 99 local.go:72] [etcd] Checking etcd cluster health",
+                None,
+            ),
             ("", None),
         ] {
             assert_eq!(part(line), want, "{line}");
@@ -89,8 +140,14 @@ mod tests {
     #[test]
     fn phases_are_in_brackets_at_the_beginning_of_a_line() {
         for (line, want) in [
-            ("[etcd] Creating static Pod manifest for local etcd", Some("etcd")),
-            ("[check-etcd] Checking that the etcd cluster is healthy", Some("check-etcd")),
+            (
+                "[etcd] Creating static Pod manifest for local etcd",
+                Some("etcd"),
+            ),
+            (
+                "[check-etcd] Checking that the etcd cluster is healthy",
+                Some("check-etcd"),
+            ),
             ("I0512 09:32:58.6 1 x.go:1] [etcd] no", None),
             ("[::1]:6443 is up", None),
             ("	[WARNING SystemVerification]: x", None),
@@ -102,6 +159,8 @@ mod tests {
 
     #[test]
     fn a_timeout_is_recognised_after_its_phase() {
-        assert!(is_only_a_timeout(reason("error execution phase etcd-join: timed out waiting for the condition")));
+        assert!(is_only_a_timeout(reason(
+            "error execution phase etcd-join: timed out waiting for the condition"
+        )));
     }
 }

@@ -17,8 +17,14 @@ const FAILED_CHECK: &str = "[ERROR ";
 
 /// kubeadm's whole error, with the preflight checks that failed. `None` if it printed none.
 pub fn error(output: &[(Pipe, String)]) -> Option<String> {
-    let (stream, _) = output.iter().rfind(|(_, line)| begins_error(line) || is_source_location(line) || is_hint(line))?;
-    let lines: Vec<&str> = output.iter().filter(|(pipe, _)| pipe == stream).map(|(_, line)| line.as_str()).collect();
+    let (stream, _) = output
+        .iter()
+        .rfind(|(_, line)| begins_error(line) || is_source_location(line) || is_hint(line))?;
+    let lines: Vec<&str> = output
+        .iter()
+        .filter(|(pipe, _)| pipe == stream)
+        .map(|(_, line)| line.as_str())
+        .collect();
 
     let mut error = match start_of_message(&lines) {
         Some(start) => message_from(&lines[start..]),
@@ -43,7 +49,10 @@ pub fn failed_phase(error: &str) -> Option<&str> {
 
 /// An error without the phase that it occurred in.
 pub fn reason(error: &str) -> &str {
-    match error.strip_prefix(IN_PHASE).and_then(|rest| rest.split_once(':')) {
+    match error
+        .strip_prefix(IN_PHASE)
+        .and_then(|rest| rest.split_once(':'))
+    {
         Some((_, reason)) => reason.trim_start(),
         None => error,
     }
@@ -55,7 +64,11 @@ fn start_of_message(lines: &[&str]) -> Option<usize> {
         return None;
     }
 
-    let in_phase = lines.iter().rposition(|line| line.strip_prefix(PREFIX).unwrap_or(line).starts_with(IN_PHASE));
+    let in_phase = lines.iter().rposition(|line| {
+        line.strip_prefix(PREFIX)
+            .unwrap_or(line)
+            .starts_with(IN_PHASE)
+    });
     in_phase.or_else(|| {
         // the message may quote another program, whose lines begin in the same way
         let last = lines.iter().rposition(|line| begins_error(line))?;
@@ -65,10 +78,16 @@ fn start_of_message(lines: &[&str]) -> Option<usize> {
 
 /// The message that these lines begin with.
 fn message_from(lines: &[&str]) -> String {
-    let end = (1..lines.len()).find(|index| is_after_message(lines, *index)).unwrap_or(lines.len());
+    let end = (1..lines.len())
+        .find(|index| is_after_message(lines, *index))
+        .unwrap_or(lines.len());
     let message = lines[..end].join("\n");
 
-    message.strip_prefix(PREFIX).unwrap_or(&message).trim_end().to_owned()
+    message
+        .strip_prefix(PREFIX)
+        .unwrap_or(&message)
+        .trim_end()
+        .to_owned()
 }
 
 /// Joins an error that is printed cause by cause into the message that newer versions print.
@@ -99,21 +118,34 @@ fn unwrap_causes(lines: &[&str]) -> Option<String> {
 /// A cause from another library has no stack, so the message that wraps it follows in the next line.
 fn split_off_wrapper(lines: &[&str]) -> Vec<String> {
     let messages = match lines.split_last() {
-        Some((last, cause)) if cause.len() == 1 || names_only_phase(last) => vec![cause.join("\n"), (*last).to_owned()],
+        Some((last, cause)) if cause.len() == 1 || names_only_phase(last) => {
+            vec![cause.join("\n"), (*last).to_owned()]
+        }
         _ => vec![lines.join("\n")],
     };
-    messages.iter().map(|message| message.trim().to_owned()).filter(|message| !message.is_empty()).collect()
+    messages
+        .iter()
+        .map(|message| message.trim().to_owned())
+        .filter(|message| !message.is_empty())
+        .collect()
 }
 
 /// The index after the last line that is a log entry or a warning.
 fn end_of_log(lines: &[&str]) -> usize {
-    lines.iter().rposition(|line| is_log_entry(line)).map_or(0, |index| index + 1)
+    lines
+        .iter()
+        .rposition(|line| is_log_entry(line))
+        .map_or(0, |index| index + 1)
 }
 
 /// `I0512 09:32:58.6 …`, a line of the etcd client, or a preflight warning.
 fn is_log_entry(line: &str) -> bool {
-    let date = line.strip_prefix(['I', 'W', 'E']).and_then(|rest| rest.split_once(' ')).map(|(date, _)| date);
-    let is_klog = date.is_some_and(|date| date.len() == 4 && date.bytes().all(|byte| byte.is_ascii_digit()));
+    let date = line
+        .strip_prefix(['I', 'W', 'E'])
+        .and_then(|rest| rest.split_once(' '))
+        .map(|(date, _)| date);
+    let is_klog =
+        date.is_some_and(|date| date.len() == 4 && date.bytes().all(|byte| byte.is_ascii_digit()));
 
     is_klog || line.starts_with("{\"level\"") || line.trim_start().starts_with("[WARNING ")
 }
@@ -129,15 +161,23 @@ fn names_only_phase(line: &str) -> bool {
 /// Whether the line belongs to a stack, which has a function and its place in the source in turn, or is a hint.
 fn is_after_message(lines: &[&str], index: usize) -> bool {
     let line = lines[index];
-    let is_before_location = lines.get(index + 1).is_some_and(|next| is_source_location(next));
-    let is_function = !line.contains(' ') && (is_before_location || line.starts_with("k8s.io/kubernetes/"));
+    let is_before_location = lines
+        .get(index + 1)
+        .is_some_and(|next| is_source_location(next));
+    let is_function =
+        !line.contains(' ') && (is_before_location || line.starts_with("k8s.io/kubernetes/"));
 
     is_function || is_source_location(line) || is_hint(line)
 }
 
 /// A tab, then `cmd/kubeadm/app/kubeadm.go:47`.
 fn is_source_location(line: &str) -> bool {
-    let Some((file, number)) = line.strip_prefix('\t').and_then(|rest| rest.rsplit_once(':')) else { return false };
+    let Some((file, number)) = line
+        .strip_prefix('\t')
+        .and_then(|rest| rest.rsplit_once(':'))
+    else {
+        return false;
+    };
     let extension = file.rsplit('.').next();
 
     matches!(extension, Some("go" | "s")) && number.parse::<u32>().is_ok()
@@ -151,16 +191,18 @@ fn is_hint(line: &str) -> bool {
 mod tests {
     use super::*;
 
-    const LOG: &str = "I1226 13:27:46.857914     104 join.go:567] [preflight] Fetching init configuration";
+    const LOG: &str =
+        "I1226 13:27:46.857914     104 join.go:567] [preflight] Fetching init configuration";
     const STACK: &str = "k8s.io/kubernetes/cmd/kubeadm/app/cmd/phases/workflow.(*Runner).Run\n\tcmd/kubeadm/app/cmd/phases/workflow/runner.go:262\n\
                          runtime.goexit\n\truntime/asm_amd64.s:1771";
     const HINT: &str = "To see the stack trace of this error execute with --v=5 or higher";
-    const CAUSE: &str =
-        "One or more conditions are not satisfied.\n\nno stable controlPlaneEndpoint address\n\nPlease ensure that:\n* it has one";
+    const CAUSE: &str = "One or more conditions are not satisfied.\n\nno stable controlPlaneEndpoint address\n\nPlease ensure that:\n* it has one";
     const CHECKS: &str = "[preflight] Some fatal errors occurred:\n\t[ERROR Port-6443]: in use\n[preflight] If you know what you are doing";
 
     fn standard_error(text: &str) -> Vec<(Pipe, String)> {
-        text.lines().map(|line| (Pipe::Err, line.to_owned())).collect()
+        text.lines()
+            .map(|line| (Pipe::Err, line.to_owned()))
+            .collect()
     }
 
     fn error_after_log(text: &str) -> Option<String> {
@@ -172,10 +214,17 @@ mod tests {
         let message = format!("error execution phase preflight: \n{CAUSE}");
         for prefix in [PREFIX, ""] {
             for end in [STACK, "no stack trace", HINT, ""] {
-                assert_eq!(error_after_log(&format!("{prefix}{message}\n\n\n{end}")).as_ref(), Some(&message), "{prefix}{end}");
+                assert_eq!(
+                    error_after_log(&format!("{prefix}{message}\n\n\n{end}")).as_ref(),
+                    Some(&message),
+                    "{prefix}{end}"
+                );
             }
         }
-        assert_eq!((failed_phase(&message), reason(&message)), (Some("preflight"), CAUSE));
+        assert_eq!(
+            (failed_phase(&message), reason(&message)),
+            (Some("preflight"), CAUSE)
+        );
     }
 
     #[test]
@@ -188,9 +237,15 @@ mod tests {
 
     #[test]
     fn a_quoted_error_does_not_hide_the_one_that_quotes_it() {
-        for first in ["error execution phase addon: output:", "cannot apply: output:"] {
+        for first in [
+            "error execution phase addon: output:",
+            "cannot apply: output:",
+        ] {
             let message = format!("{first}\nerror: no such file");
-            assert_eq!(error_after_log(&format!("error: {message}\n{STACK}")), Some(message));
+            assert_eq!(
+                error_after_log(&format!("error: {message}\n{STACK}")),
+                Some(message)
+            );
         }
     }
 
@@ -215,15 +270,23 @@ mod tests {
 
     #[test]
     fn failed_checks_are_part_of_the_error() {
-        let printed = format!("{CHECKS}\nerror: error execution phase preflight: preflight checks failed\n{STACK}");
-        let expected = "error execution phase preflight: preflight checks failed\n  [ERROR Port-6443]: in use";
+        let printed = format!(
+            "{CHECKS}\nerror: error execution phase preflight: preflight checks failed\n{STACK}"
+        );
+        let expected =
+            "error execution phase preflight: preflight checks failed\n  [ERROR Port-6443]: in use";
         assert_eq!(error_after_log(&printed).as_deref(), Some(expected));
     }
 
     #[test]
     fn output_without_an_error_has_none() {
         assert_eq!(error_after_log("all well"), None);
-        assert_eq!(error_after_log(&format!("panic: nil map\n\ngoroutine 1 [running]:\n{STACK}")), None);
+        assert_eq!(
+            error_after_log(&format!(
+                "panic: nil map\n\ngoroutine 1 [running]:\n{STACK}"
+            )),
+            None
+        );
         assert_eq!(failed_phase("it was killed"), None);
     }
 }

@@ -49,18 +49,36 @@ pub(super) struct InspectedJoin<'a> {
 impl InspectedJoin<'_> {
     /// The node next to the first control plane, as that was when `init` ended.
     pub(super) fn comparison(&self) -> Result<Comparison<'_>, Unjudged> {
-        let first = self.view.first_control_plane.as_deref().ok_or(Unjudged::NotApplicable("the first control plane was not inspected"))?;
-        let first = first.as_ref().map_err(|why| Unjudged::NotCollected(NotCollected(format!("the first control plane: {why}"))))?;
-        Ok(Comparison { first, joined: self.inspection })
+        let first = self
+            .view
+            .first_control_plane
+            .as_deref()
+            .ok_or(Unjudged::NotApplicable(
+                "the first control plane was not inspected",
+            ))?;
+        let first = first.as_ref().map_err(|why| {
+            Unjudged::NotCollected(NotCollected(format!("the first control plane: {why}")))
+        })?;
+        Ok(Comparison {
+            first,
+            joined: self.inspection,
+        })
     }
 
     pub(super) fn probes(&self) -> Result<&Probes, Unjudged> {
-        self.inspection.probes.as_ref().ok_or_else(|| Unjudged::NotCollected(NotCollected::because("nothing was tried on it")))
+        self.inspection
+            .probes
+            .as_ref()
+            .ok_or_else(|| Unjudged::NotCollected(NotCollected::because("nothing was tried on it")))
     }
 
     /// Ends a check that is about the node's own etcd, if it has none.
     pub(super) fn require_member(&self) -> Result<(), Unjudged> {
-        if self.view.setup.has_external_etcd { Err(Unjudged::NotApplicable(EXTERNAL_ETCD)) } else { Ok(()) }
+        if self.view.setup.has_external_etcd {
+            Err(Unjudged::NotApplicable(EXTERNAL_ETCD))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -75,15 +93,33 @@ pub(super) struct AfterJoin<Check> {
 
 impl<Check> Default for AfterJoin<Check> {
     fn default() -> Self {
-        Self { flawless: Examples::default(), inconclusive: None, not_applicable: None, check: PhantomData }
+        Self {
+            flawless: Examples::default(),
+            inconclusive: None,
+            not_applicable: None,
+            check: PhantomData,
+        }
     }
 }
 
 impl<Check: JoinCheck> Rule for AfterJoin<Check> {
     fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
-        let Event::Inspected { node, after: Work::Join, began, inspection } = &entry.event else { return None };
+        let Event::Inspected {
+            node,
+            after: Work::Join,
+            began,
+            inspection,
+        } = &entry.event
+        else {
+            return None;
+        };
         let result = match inspection {
-            Ok(inspection) => Check::flaws(&InspectedJoin { node, inspection, at: entry.at, view }),
+            Ok(inspection) => Check::flaws(&InspectedJoin {
+                node,
+                inspection,
+                at: entry.at,
+                view,
+            }),
             Err(why) => Err(why.into()),
         };
 
@@ -103,7 +139,9 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
             (Some(why), _) => End::Inconclusive(why.clone()),
             _ if !self.flawless.is_empty() => End::Held(self.flawless.shown("true of ", ", ")),
             (None, Some(why)) => End::NotApplicable(why.clone()),
-            (None, None) if view.joins > 0 && view.has_kubeadm => End::NotApplicable("no control plane was inspected after a join".into()),
+            (None, None) if view.joins > 0 && view.has_kubeadm => {
+                End::NotApplicable("no control plane was inspected after a join".into())
+            }
             (None, None) => view.without_joins(),
         }
     }
@@ -111,15 +149,31 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
 
 impl<Check> AfterJoin<Check> {
     /// Records why a node was not judged. Returns its flaws if the node itself is to blame. `began`: when the inspection began.
-    fn explain(&mut self, unjudged: Unjudged, node: &str, began: Stamp, view: &View) -> Option<Vec<String>> {
+    fn explain(
+        &mut self,
+        unjudged: Unjudged,
+        node: &str,
+        began: Stamp,
+        view: &View,
+    ) -> Option<Vec<String>> {
         let recovery = u64::try_from(view.extended(RECOVERY).as_nanos()).unwrap_or(u64::MAX);
-        let was_interrupted = view.was_interrupted_since(Stamp { mono: began.mono.saturating_sub(recovery), ..began });
+        let was_interrupted = view.was_interrupted_since(Stamp {
+            mono: began.mono.saturating_sub(recovery),
+            ..began
+        });
         match unjudged {
             Unjudged::NotApplicable(why) => self.not_applicable = Some(why.to_owned()),
-            _ if was_interrupted => self.not_applicable = Some(format!("{node} joined while the workflow disturbed the cluster")),
+            _ if was_interrupted => {
+                self.not_applicable = Some(format!(
+                    "{node} joined while the workflow disturbed the cluster"
+                ))
+            }
             Unjudged::NotCollected(why) => self.inconclusive = Some(format!("{node}: {why}")),
             Unjudged::NoAnswer(flaws) => match view.measures.missed(began, view.now) {
-                Some(noise) => self.inconclusive = Some(format!("{node}: {}; but {}", list(&flaws), noise.words)),
+                Some(noise) => {
+                    self.inconclusive =
+                        Some(format!("{node}: {}; but {}", list(&flaws), noise.words))
+                }
                 None => return Some(flaws),
             },
         }

@@ -23,13 +23,27 @@ pub(super) struct Cause(Option<String>);
 
 impl Rule for Cause {
     fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
-        let Event::KubeadmFinished { node, code: Some(code), error, .. } = &entry.event else { return None };
+        let Event::KubeadmFinished {
+            node,
+            code: Some(code),
+            error,
+            ..
+        } = &entry.event
+        else {
+            return None;
+        };
         if *code == 0 {
             return None;
         }
         let error = error.as_deref().unwrap_or_default().trim();
         let said = kubeadm::reason(error);
-        let unstarted = || view.latest().is_some_and(|list| list.value.iter().any(|m| !m.started() && view.node_of(m) == Some(node)));
+        let unstarted = || {
+            view.latest().is_some_and(|list| {
+                list.value
+                    .iter()
+                    .any(|m| !m.started() && view.node_of(m) == Some(node))
+            })
+        };
         let why = if said.is_empty() {
             "nothing".to_owned()
         } else if kubeadm::is_only_a_timeout(said) {
@@ -41,13 +55,21 @@ impl Rule for Cause {
             self.0.get_or_insert_with(|| format!("{node}: {said}"));
             return None;
         };
-        Some(Shown::new(format!("kubeadm on {node} ended with exit code {code} and says {why}"), [entry.seq]).on(node))
+        Some(
+            Shown::new(
+                format!("kubeadm on {node} ended with exit code {code} and says {why}"),
+                [entry.seq],
+            )
+            .on(node),
+        )
     }
 
     fn end(&self, _: &View) -> End {
         match &self.0 {
             None => End::NotApplicable("no kubeadm failed".into()),
-            Some(said) => End::NotApplicable(format!("nobody can say whether it is the cause that {said}")),
+            Some(said) => End::NotApplicable(format!(
+                "nobody can say whether it is the cause that {said}"
+            )),
         }
     }
 }
@@ -60,20 +82,35 @@ mod tests {
 
     fn judged(error: Option<&str>, started: bool) -> (Verdict, String) {
         let tale = EventFixture::new(2).looks(1, &[1]).kubeadm(2, "join");
-        let tale = if started { tale.looks(1, &[1, 2]) } else { tale.adds(1, 2) };
+        let tale = if started {
+            tale.looks(1, &[1, 2])
+        } else {
+            tale.adds(1, 2)
+        };
         tale.ends(2, Some(1), error).judged(Invariant::Cause)
     }
 
     #[test]
     fn an_empty_error_and_the_last_symptom_break_it() {
-        assert_eq!(judged(None, true).1, "kubeadm on cp-2 ended with exit code 1 and says nothing");
+        assert_eq!(
+            judged(None, true).1,
+            "kubeadm on cp-2 ended with exit code 1 and says nothing"
+        );
         let symptom = "error execution phase etcd-join: timed out waiting for the condition";
         assert_eq!(judged(Some(symptom), true).0, Verdict::Fail);
         let behind = "error execution phase etcd-join: can only promote a learner member which is in sync with leader";
         assert_eq!(judged(Some(behind), false).0, Verdict::Fail);
-        assert_eq!(judged(Some(behind), true).0, Verdict::NotApplicable, "it may be so");
-        let cause = "error execution phase etcd-join: etcdserver: too many learner members in cluster";
+        assert_eq!(
+            judged(Some(behind), true).0,
+            Verdict::NotApplicable,
+            "it may be so"
+        );
+        let cause =
+            "error execution phase etcd-join: etcdserver: too many learner members in cluster";
         assert_eq!(judged(Some(cause), false).0, Verdict::NotApplicable);
-        assert_eq!(EventFixture::new(1).judged(Invariant::Cause), (Verdict::NotApplicable, "no kubeadm failed".into()));
+        assert_eq!(
+            EventFixture::new(1).judged(Invariant::Cause),
+            (Verdict::NotApplicable, "no kubeadm failed".into())
+        );
     }
 }

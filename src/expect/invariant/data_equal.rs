@@ -42,26 +42,49 @@ impl Rule for DataEqual {
         if entry.event.begins_cluster() {
             self.said.clear();
         }
-        if let Event::Noticed { node, notice: Notice::NoDataHash { why }, .. } = &entry.event
+        if let Event::Noticed {
+            node,
+            notice: Notice::NoDataHash { why },
+            ..
+        } = &entry.event
             && view.is_quiet(view.extended(SETTLE))
             && !view.join_failed(node)
         {
             self.unanswered.get_or_insert_with(|| why.clone());
         }
-        let Event::Noticed { node, notice: Notice::DataHash { revision, compacted, hash, .. }, .. } = &entry.event else { return None };
+        let Event::Noticed {
+            node,
+            notice:
+                Notice::DataHash {
+                    revision,
+                    compacted,
+                    hash,
+                    ..
+                },
+            ..
+        } = &entry.event
+        else {
+            return None;
+        };
         let said = self.said.entry((*revision, *compacted)).or_default();
         // without writes, the next round is for the same revision
         if said.iter().any(|(other, ..)| other == node) {
             said.clear();
         }
         for (other, theirs, seq) in said.iter().filter(|(other, ..)| other != node) {
-            let pair = if other < node { (other.clone(), node.clone()) } else { (node.clone(), other.clone()) };
+            let pair = if other < node {
+                (other.clone(), node.clone())
+            } else {
+                (node.clone(), other.clone())
+            };
             if theirs == hash {
                 self.doubt.remove(&pair);
                 self.equal += 1;
                 (self.revision, self.last) = (*revision, vec![*seq, entry.seq]);
             } else if !self.doubt.insert(pair) {
-                let saw = format!("at revision {revision}, for the second time, {other} has hash {theirs:08x} and {node} {hash:08x}");
+                let saw = format!(
+                    "at revision {revision}, for the second time, {other} has hash {theirs:08x} and {node} {hash:08x}"
+                );
                 return Some(Shown::new(saw, [*seq, entry.seq]));
             }
         }
@@ -74,15 +97,20 @@ impl Rule for DataEqual {
 
     fn end(&self, view: &View) -> End {
         match (self.equal, self.doubt.iter().next()) {
-            (_, Some((a, b))) => End::Inconclusive(format!("{a} and {b} differed in the last round and were not checked again")),
+            (_, Some((a, b))) => End::Inconclusive(format!(
+                "{a} and {b} differed in the last round and were not checked again"
+            )),
             (0, None) => match &self.unanswered {
-                Some(why) => End::Inconclusive(format!("no two voters gave the hash of one revision: {why}")),
+                Some(why) => End::Inconclusive(format!(
+                    "no two voters gave the hash of one revision: {why}"
+                )),
                 None if view.most_voters == 1 => End::NotApplicable(ONE_VOTER.into()),
                 None => End::NotApplicable("there were never two working voters to ask".into()),
             },
-            (equal, None) => {
-                End::Held(Shown::new(format!("equal {equal} times, at last at revision {}", self.revision), self.last.clone()))
-            }
+            (equal, None) => End::Held(Shown::new(
+                format!("equal {equal} times, at last at revision {}", self.revision),
+                self.last.clone(),
+            )),
         }
     }
 }
@@ -97,28 +125,67 @@ mod tests {
 
     #[test]
     fn two_hashes_of_one_revision_break_it_the_second_time() {
-        let equal = EventFixture::of_three().hash(1, 100, 10, 7).hash(2, 100, 10, 7).hash(3, 100, 10, 7);
-        assert_eq!(equal.clone().judged(ONE), (Verdict::Pass, "equal 3 times, at last at revision 100".into()));
+        let equal = EventFixture::of_three()
+            .hash(1, 100, 10, 7)
+            .hash(2, 100, 10, 7)
+            .hash(3, 100, 10, 7);
+        assert_eq!(
+            equal.clone().judged(ONE),
+            (
+                Verdict::Pass,
+                "equal 3 times, at last at revision 100".into()
+            )
+        );
         let once = equal.hash(1, 200, 10, 8).hash(2, 200, 10, 9);
-        assert_eq!(once.clone().judged(ONE).0, Verdict::Inconclusive, "a compaction may have been under way");
-        assert_eq!(once.clone().hash(1, 300, 10, 5).hash(2, 300, 10, 5).judged(ONE).0, Verdict::Pass);
+        assert_eq!(
+            once.clone().judged(ONE).0,
+            Verdict::Inconclusive,
+            "a compaction may have been under way"
+        );
+        assert_eq!(
+            once.clone()
+                .hash(1, 300, 10, 5)
+                .hash(2, 300, 10, 5)
+                .judged(ONE)
+                .0,
+            Verdict::Pass
+        );
         let (verdict, saw) = once.hash(1, 300, 10, 5).hash(2, 300, 10, 6).judged(ONE);
         assert_eq!(verdict, Verdict::Fail);
-        assert_eq!(saw, "at revision 300, for the second time, cp-1 has hash 00000005 and cp-2 00000006");
+        assert_eq!(
+            saw,
+            "at revision 300, for the second time, cp-1 has hash 00000005 and cp-2 00000006"
+        );
     }
 
     #[test]
     fn where_nobody_writes_each_round_is_compared_in_itself() {
         let round = |tale: EventFixture, hash| tale.hash(1, 100, 10, hash).hash(2, 100, 10, hash);
-        let settled = round(EventFixture::of_three().hash(1, 100, 10, 7).hash(2, 100, 10, 8), 9);
-        assert_eq!(settled.judged(ONE).0, Verdict::Pass, "the first answer of a round is not held against the last one of another");
-        let twice = EventFixture::of_three().hash(1, 100, 10, 7).hash(2, 100, 10, 8).hash(1, 100, 10, 7).hash(2, 100, 10, 8);
+        let settled = round(
+            EventFixture::of_three()
+                .hash(1, 100, 10, 7)
+                .hash(2, 100, 10, 8),
+            9,
+        );
+        assert_eq!(
+            settled.judged(ONE).0,
+            Verdict::Pass,
+            "the first answer of a round is not held against the last one of another"
+        );
+        let twice = EventFixture::of_three()
+            .hash(1, 100, 10, 7)
+            .hash(2, 100, 10, 8)
+            .hash(1, 100, 10, 7)
+            .hash(2, 100, 10, 8);
         assert_eq!(twice.judged(ONE).0, Verdict::Fail);
     }
 
     #[test]
     fn other_revisions_and_other_compactions_are_not_compared() {
-        let tale = EventFixture::of_three().hash(1, 100, 10, 7).hash(2, 101, 10, 8).hash(3, 100, 50, 9);
+        let tale = EventFixture::of_three()
+            .hash(1, 100, 10, 7)
+            .hash(2, 101, 10, 8)
+            .hash(3, 100, 50, 9);
         assert_eq!(tale.judged(ONE).0, Verdict::NotApplicable);
     }
 }

@@ -22,7 +22,10 @@ impl JoinCheck for NeedsCertificate {
         let mut flaws = Vec::new();
         for listener in join.probes()?.listeners.as_ref()? {
             for scheme in &listener.served_anonymously {
-                flaws.push(format!("etcd serves a request without a certificate at {scheme}://{}", listener.address));
+                flaws.push(format!(
+                    "etcd serves a request without a certificate at {scheme}://{}",
+                    listener.address
+                ));
             }
         }
         Ok(flaws)

@@ -15,7 +15,11 @@ pub(super) const ABOUT: About = About {
 };
 
 /// What is below these folders is removed with its pod or container.
-const REMOVED_WITH_POD: [&str; 3] = ["/var/lib/kubelet/pods/", "/var/lib/containerd/", "/run/containerd/"];
+const REMOVED_WITH_POD: [&str; 3] = [
+    "/var/lib/kubelet/pods/",
+    "/var/lib/containerd/",
+    "/run/containerd/",
+];
 const IN_MEMORY: [&str; 2] = ["tmpfs", "ramfs"];
 
 pub(super) type EtcdOnDisk = AfterJoin<DataOnDisk>;
@@ -29,10 +33,16 @@ impl JoinCheck for DataOnDisk {
         for file in join.inspection.etcd_storage.as_ref()? {
             let place = match &file.on_node {
                 None => "inside its container".to_owned(),
-                Some(path) if REMOVED_WITH_POD.iter().any(|folder| path.starts_with(folder)) => {
+                Some(path)
+                    if REMOVED_WITH_POD
+                        .iter()
+                        .any(|folder| path.starts_with(folder)) =>
+                {
                     format!("in {path}, which is removed with its pod")
                 }
-                Some(path) if is_in_memory(file) && !is_configured_for_memory(join)? => format!("in {path}, which is in memory"),
+                Some(path) if is_in_memory(file) && !is_configured_for_memory(join)? => {
+                    format!("in {path}, which is in memory")
+                }
                 Some(_) => continue,
             };
             flaws.push(format!("etcd keeps {} {place}", file.path));
@@ -47,5 +57,11 @@ fn is_in_memory(file: &StoredFile) -> bool {
 
 /// Test clusters often put `dataDir` on a tmpfs, to be faster.
 fn is_configured_for_memory(join: &InspectedJoin<'_>) -> Result<bool, Unjudged> {
-    Ok(join.comparison()?.first.etcd_storage.as_ref()?.iter().all(is_in_memory))
+    Ok(join
+        .comparison()?
+        .first
+        .etcd_storage
+        .as_ref()?
+        .iter()
+        .all(is_in_memory))
 }

@@ -33,17 +33,35 @@ impl Rule for LearnerFirst {
             self.conclude(node, view);
         }
 
-        let Event::Member { id, moment: moment @ (Moment::Announced | Moment::Founded), .. } = &entry.event else { return None };
+        let Event::Member {
+            id,
+            moment: moment @ (Moment::Announced | Moment::Founded),
+            ..
+        } = &entry.event
+        else {
+            return None;
+        };
         let life = view.lives.get(id)?;
-        let node = life.node.as_deref().filter(|node| view.nodes.get(*node).is_some_and(|node| node.joining))?;
-        self.added.insert(node.to_owned(), (*moment == Moment::Announced).then_some(entry.seq));
-        (*moment == Moment::Founded && life.sight(Moment::Started).is_none()).then(|| added_as_voter(*id, life, node, entry.seq))
+        let node = life
+            .node
+            .as_deref()
+            .filter(|node| view.nodes.get(*node).is_some_and(|node| node.joining))?;
+        self.added.insert(
+            node.to_owned(),
+            (*moment == Moment::Announced).then_some(entry.seq),
+        );
+        (*moment == Moment::Founded && life.sight(Moment::Started).is_none())
+            .then(|| added_as_voter(*id, life, node, entry.seq))
     }
 
     fn end(&self, view: &View) -> End {
         match &self.unobserved {
-            _ if !view.setup.adds_learners => End::NotApplicable("the feature gate EtcdLearnerMode is off".into()),
-            Some(node) => End::Inconclusive(format!("the member of {node} was not seen before it had started and voted")),
+            _ if !view.setup.adds_learners => {
+                End::NotApplicable("the feature gate EtcdLearnerMode is off".into())
+            }
+            Some(node) => End::Inconclusive(format!(
+                "the member of {node} was not seen before it had started and voted"
+            )),
             None if self.learners.is_empty() => view.without_joins(),
             None => End::Held(self.learners.shown("true of ", ", ")),
         }
@@ -56,7 +74,9 @@ impl LearnerFirst {
         match self.added.remove(node) {
             Some(Some(seq)) => self.learners.push(node.to_owned(), [seq]),
             // an earlier join, or the workflow itself, has added the member
-            None if view.moments(node).is_some_and(|moments| !moments.contains_key(&Moment::Removed)) => {}
+            None if view
+                .moments(node)
+                .is_some_and(|moments| !moments.contains_key(&Moment::Removed)) => {}
             _ => self.unobserved = Some(node.to_owned()),
         }
     }
@@ -64,7 +84,11 @@ impl LearnerFirst {
 
 fn added_as_voter(id: MemberId, life: &Life, node: &str, seq: u64) -> Shown {
     let first_list = life.sight(Moment::Founded).map_or(seq, |first| first.seq);
-    Shown::new(format!("member {id} of {node} is a voter before it has started"), [first_list]).on(node)
+    Shown::new(
+        format!("member {id} of {node} is a voter before it has started"),
+        [first_list],
+    )
+    .on(node)
 }
 
 #[cfg(test)]
@@ -74,7 +98,10 @@ mod tests {
     use crate::expect::Invariant;
 
     fn joining() -> EventFixture {
-        EventFixture::new(2).looks(1, &[1]).down(2).kubeadm(2, "join")
+        EventFixture::new(2)
+            .looks(1, &[1])
+            .down(2)
+            .kubeadm(2, "join")
     }
 
     fn verdict(events: EventFixture) -> Verdict {
@@ -83,19 +110,50 @@ mod tests {
 
     #[test]
     fn a_voter_that_has_not_started_was_never_a_learner() {
-        assert_eq!(verdict(joining().nameless_voter(1, 2).nameless_moment(2, Moment::Founded)), Verdict::Fail);
-        assert_eq!(verdict(joining().adds(1, 2).nameless_moment(2, Moment::Announced).looks(1, &[1, 2]).joined(2)), Verdict::Pass);
+        assert_eq!(
+            verdict(
+                joining()
+                    .nameless_voter(1, 2)
+                    .nameless_moment(2, Moment::Founded)
+            ),
+            Verdict::Fail
+        );
+        assert_eq!(
+            verdict(
+                joining()
+                    .adds(1, 2)
+                    .nameless_moment(2, Moment::Announced)
+                    .looks(1, &[1, 2])
+                    .joined(2)
+            ),
+            Verdict::Pass
+        );
     }
 
     #[test]
     fn a_member_that_was_seen_too_late_or_never_is_inconclusive() {
-        assert_eq!(verdict(joining().looks(1, &[1, 2]).moment(2, Moment::Founded).joined(2)), Verdict::Inconclusive);
+        assert_eq!(
+            verdict(
+                joining()
+                    .looks(1, &[1, 2])
+                    .moment(2, Moment::Founded)
+                    .joined(2)
+            ),
+            Verdict::Inconclusive
+        );
         assert_eq!(verdict(joining().joined(2)), Verdict::Inconclusive);
     }
 
     #[test]
     fn a_voter_that_was_there_before_the_join_is_not_kubeadms() {
-        let before = EventFixture::new(2).looks(1, &[1]).down(2).nameless_voter(1, 2).nameless_moment(2, Moment::Founded);
-        assert_eq!(verdict(before.kubeadm(2, "join").looks(1, &[1, 2]).joined(2)), Verdict::NotApplicable);
+        let before = EventFixture::new(2)
+            .looks(1, &[1])
+            .down(2)
+            .nameless_voter(1, 2)
+            .nameless_moment(2, Moment::Founded);
+        assert_eq!(
+            verdict(before.kubeadm(2, "join").looks(1, &[1, 2]).joined(2)),
+            Verdict::NotApplicable
+        );
     }
 }

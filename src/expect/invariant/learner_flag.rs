@@ -32,10 +32,16 @@ pub(super) struct LearnerFlag {
 
 impl Rule for LearnerFlag {
     fn apply(&mut self, told: &Entry, view: &View) -> Option<Shown> {
-        let Event::Etcd { node, sample } = &told.event else { return None };
+        let Event::Etcd { node, sample } = &told.event else {
+            return None;
+        };
         let entry = sample.status.as_ref().and_then(|status| {
             let list = view.latest()?;
-            Some((status, list.value.iter().find(|member| member.id == status.id)?, list.seq))
+            Some((
+                status,
+                list.value.iter().find(|member| member.id == status.id)?,
+                list.seq,
+            ))
         });
         let Some((status, member, list)) = entry else {
             self.apart.remove(node);
@@ -47,28 +53,40 @@ impl Rule for LearnerFlag {
             self.apart.remove(node);
             return None;
         }
-        let (since, _, samples) = self.apart.entry(node.clone()).or_insert((sample.seen, told.seq, 0));
+        let (since, _, samples) =
+            self.apart
+                .entry(node.clone())
+                .or_insert((sample.seen, told.seq, 0));
         *samples += 1;
         let age = sample.seen.since(*since);
         self.longest = self.longest.max(age);
         let word = |learner| if learner { "a learner" } else { "a voter" };
-        (age >= view.extended(SPREAD) && *samples > 1 && view.is_quiet(view.extended(SPREAD))).then(|| {
-            let saw = format!(
-                "for {} {node} reports that it is {}, but the list says {}",
-                human(age),
-                word(status.learner),
-                word(member.learner)
-            );
-            Shown::new(saw, [told.seq, list])
-        })
+        (age >= view.extended(SPREAD) && *samples > 1 && view.is_quiet(view.extended(SPREAD))).then(
+            || {
+                let saw = format!(
+                    "for {} {node} reports that it is {}, but the list says {}",
+                    human(age),
+                    word(status.learner),
+                    word(member.learner)
+                );
+                Shown::new(saw, [told.seq, list])
+            },
+        )
     }
 
     fn end(&self, view: &View) -> End {
         if self.agreed == 0 {
             return view.without_answers("no member answered while a list held it");
         }
-        let apart = if self.longest.is_zero() { String::new() } else { format!(", apart for {} at the longest", human(self.longest)) };
-        End::Held(Shown::new(format!("agreed {} times{apart}", self.agreed), [self.last]))
+        let apart = if self.longest.is_zero() {
+            String::new()
+        } else {
+            format!(", apart for {} at the longest", human(self.longest))
+        };
+        End::Held(Shown::new(
+            format!("agreed {} times{apart}", self.agreed),
+            [self.last],
+        ))
     }
 }
 
@@ -88,8 +106,18 @@ mod tests {
         }
         let late = tale.clone().looks(3, &[1, 2, 3]).looks(1, &[1, 2, 3]);
         let (verdict, saw) = late.judged(ONE);
-        assert_eq!((verdict, saw.ends_with("apart for 3.9s at the longest")), (Verdict::Pass, true), "{saw}");
+        assert_eq!(
+            (verdict, saw.ends_with("apart for 3.9s at the longest")),
+            (Verdict::Pass, true),
+            "{saw}"
+        );
         let (verdict, saw) = tale.looks(1, &[1, 2, 3]).wait(200).learns(3).judged(ONE);
-        assert_eq!((verdict, saw.as_str()), (Verdict::Fail, "for 5.1s cp-3 reports that it is a learner, but the list says a voter"));
+        assert_eq!(
+            (verdict, saw.as_str()),
+            (
+                Verdict::Fail,
+                "for 5.1s cp-3 reports that it is a learner, but the list says a voter"
+            )
+        );
     }
 }

@@ -26,20 +26,38 @@ pub(super) struct LearnerLimit {
 impl Rule for LearnerLimit {
     fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
         match &entry.event {
-            Event::Member { id, moment: Moment::Announced, seen, .. } => {
+            Event::Member {
+                id,
+                moment: Moment::Announced,
+                seen,
+                ..
+            } => {
                 self.open.insert(*id, *seen);
             }
-            Event::Member { id, name, moment: Moment::Promoted | Moment::Removed, seen } => {
+            Event::Member {
+                id,
+                name,
+                moment: Moment::Promoted | Moment::Removed,
+                seen,
+            } => {
                 let since = self.open.remove(id)?;
-                let who = if name.is_empty() { format!("member {id}") } else { name.clone() };
-                self.held.push(format!("{who} {}", human(seen.since(since))), [entry.seq]);
+                let who = if name.is_empty() {
+                    format!("member {id}")
+                } else {
+                    name.clone()
+                };
+                self.held
+                    .push(format!("{who} {}", human(seen.since(since))), [entry.seq]);
             }
             Event::Etcd { node, sample } => {
                 let list = sample.members.as_ref()?;
                 self.looked = true;
                 let learners = list.iter().filter(|member| member.learner).count();
                 if learners > view.setup.max_learners {
-                    return Some(Shown::new(format!("{learners} learners in the list of {node}: {}", names(list)), [entry.seq]));
+                    return Some(Shown::new(
+                        format!("{learners} learners in the list of {node}: {}", names(list)),
+                        [entry.seq],
+                    ));
                 }
             }
             _ => {}
@@ -51,7 +69,11 @@ impl Rule for LearnerLimit {
         if !self.looked {
             return view.without_answers("no voter returned a list");
         }
-        End::Held(if self.held.is_empty() { Shown::new("nobody learned", []) } else { self.held.shown("the slot was held by ", ", ") })
+        End::Held(if self.held.is_empty() {
+            Shown::new("nobody learned", [])
+        } else {
+            self.held.shown("the slot was held by ", ", ")
+        })
     }
 }
 
@@ -65,14 +87,42 @@ mod tests {
 
     #[test]
     fn two_learners_break_it_and_one_after_the_other_does_not() {
-        let one = EventFixture::new(3).adds(1, 2).moment(2, Moment::Announced).wait(3_000).looks(1, &[1, 2]).moment(2, Moment::Promoted);
-        let (verdict, saw) = one.clone().adds(1, 3).moment(3, Moment::Announced).judged(ONE);
-        assert_eq!((verdict, saw.as_str()), (Verdict::Pass, "the slot was held by cp-2 3.0s"));
+        let one = EventFixture::new(3)
+            .adds(1, 2)
+            .moment(2, Moment::Announced)
+            .wait(3_000)
+            .looks(1, &[1, 2])
+            .moment(2, Moment::Promoted);
+        let (verdict, saw) = one
+            .clone()
+            .adds(1, 3)
+            .moment(3, Moment::Announced)
+            .judged(ONE);
+        assert_eq!(
+            (verdict, saw.as_str()),
+            (Verdict::Pass, "the slot was held by cp-2 3.0s")
+        );
         let (verdict, saw) = one.learners(1, &[2, 3]).judged(ONE);
-        assert_eq!((verdict, saw.as_str()), (Verdict::Fail, "2 learners in the list of cp-1: cp-1, 2 (learner), 3 (learner)"));
-        assert_eq!(EventFixture::new(1).initialized().judged(ONE).0, Verdict::Inconclusive);
+        assert_eq!(
+            (verdict, saw.as_str()),
+            (
+                Verdict::Fail,
+                "2 learners in the list of cp-1: cp-1, 2 (learner), 3 (learner)"
+            )
+        );
+        assert_eq!(
+            EventFixture::new(1).initialized().judged(ONE).0,
+            Verdict::Inconclusive
+        );
         let two = || EventFixture::new(4).learners(1, &[2, 3]);
-        assert_eq!(two().judged_with(ONE, 2).0, Verdict::Pass, "etcd's own limit is another");
-        assert_eq!(two().learners(1, &[2, 3, 4]).judged_with(ONE, 2).0, Verdict::Fail);
+        assert_eq!(
+            two().judged_with(ONE, 2).0,
+            Verdict::Pass,
+            "etcd's own limit is another"
+        );
+        assert_eq!(
+            two().learners(1, &[2, 3, 4]).judged_with(ONE, 2).0,
+            Verdict::Fail
+        );
     }
 }

@@ -22,11 +22,20 @@ pub(super) struct Limits {
 
 impl Rule for Limits {
     fn apply(&mut self, entry: &Entry, _: &View) -> Option<Shown> {
-        let Event::TaskFinished { name, outcome, counts, .. } = &entry.event else { return None };
+        let Event::TaskFinished {
+            name,
+            outcome,
+            counts,
+            ..
+        } = &entry.event
+        else {
+            return None;
+        };
         match outcome {
-            Outcome::TimedOut { limit } if *counts => {
-                Some(Shown::new(format!("task {name:?} was ended at its limit of {}", human(*limit)), [entry.seq]))
-            }
+            Outcome::TimedOut { limit } if *counts => Some(Shown::new(
+                format!("task {name:?} was ended at its limit of {}", human(*limit)),
+                [entry.seq],
+            )),
             Outcome::Skipped { .. } => None,
             _ => {
                 (self.ended, self.last) = (self.ended + 1, entry.seq);
@@ -38,7 +47,10 @@ impl Rule for Limits {
     fn end(&self, _: &View) -> End {
         match self.ended {
             0 => End::NotApplicable("no task ended".into()),
-            ended => End::Held(Shown::new(format!("{ended} tasks ended, none that counts at its limit"), [self.last])),
+            ended => End::Held(Shown::new(
+                format!("{ended} tasks ended, none that counts at its limit"),
+                [self.last],
+            )),
         }
     }
 }
@@ -53,11 +65,29 @@ mod tests {
 
     #[test]
     fn a_task_that_had_to_be_ended_breaks_it_unless_that_is_ignored() {
-        let late = || Outcome::TimedOut { limit: Duration::from_mins(5) };
-        let judged = |outcome, counts| EventFixture::new(1).task("join", outcome, counts).judged(Invariant::Limits);
-        assert_eq!(judged(late(), true), (Verdict::Fail, "task \"join\" was ended at its limit of 5m".into()));
+        let late = || Outcome::TimedOut {
+            limit: Duration::from_mins(5),
+        };
+        let judged = |outcome, counts| {
+            EventFixture::new(1)
+                .task("join", outcome, counts)
+                .judged(Invariant::Limits)
+        };
+        assert_eq!(
+            judged(late(), true),
+            (
+                Verdict::Fail,
+                "task \"join\" was ended at its limit of 5m".into()
+            )
+        );
         assert_eq!(judged(late(), false).0, Verdict::Pass);
-        assert_eq!(judged(Outcome::Failed { reason: "x".into() }, true).0, Verdict::Pass);
-        assert_eq!(EventFixture::new(1).judged(Invariant::Limits).0, Verdict::NotApplicable);
+        assert_eq!(
+            judged(Outcome::Failed { reason: "x".into() }, true).0,
+            Verdict::Pass
+        );
+        assert_eq!(
+            EventFixture::new(1).judged(Invariant::Limits).0,
+            Verdict::NotApplicable
+        );
     }
 }

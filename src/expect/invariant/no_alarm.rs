@@ -23,10 +23,15 @@ pub(super) struct NoAlarm {
 
 impl Rule for NoAlarm {
     fn apply(&mut self, entry: &Entry, _: &View) -> Option<Shown> {
-        let Event::Etcd { node, sample } = &entry.event else { return None };
+        let Event::Etcd { node, sample } = &entry.event else {
+            return None;
+        };
         let status = sample.status.as_ref()?;
         (self.looks, self.last) = (self.looks + 1, entry.seq);
-        let alarm = status.errors.iter().find(|error| Alarm::of(error).is_some())?;
+        let alarm = status
+            .errors
+            .iter()
+            .find(|error| Alarm::of(error).is_some())?;
         Some(Shown::new(format!("{node}: {alarm}"), [entry.seq]))
     }
 
@@ -46,10 +51,24 @@ mod tests {
 
     #[test]
     fn an_alarm_breaks_it_and_another_error_does_not() {
-        let tale = |error: &str| EventFixture::of_three().error(2, error).looks(2, &[1, 2, 3]).judged(Invariant::NoAlarm);
+        let tale = |error: &str| {
+            EventFixture::of_three()
+                .error(2, error)
+                .looks(2, &[1, 2, 3])
+                .judged(Invariant::NoAlarm)
+        };
         assert_eq!(tale("etcdserver: no leader").0, Verdict::Pass);
         let (verdict, saw) = tale("memberID:2 alarm:NOSPACE ");
-        assert_eq!((verdict, saw.as_str()), (Verdict::Fail, "cp-2: memberID:2 alarm:NOSPACE "));
-        assert_eq!(EventFixture::new(1).initialized().judged(Invariant::NoAlarm).0, Verdict::Inconclusive);
+        assert_eq!(
+            (verdict, saw.as_str()),
+            (Verdict::Fail, "cp-2: memberID:2 alarm:NOSPACE ")
+        );
+        assert_eq!(
+            EventFixture::new(1)
+                .initialized()
+                .judged(Invariant::NoAlarm)
+                .0,
+            Verdict::Inconclusive
+        );
     }
 }

@@ -26,7 +26,9 @@ impl Rule for NothingLeft {
     fn end(&self, _: &View) -> End {
         match &self.0 {
             None => End::NotApplicable("nothing was cleaned up".into()),
-            Some((removed, left, seq)) if left.is_empty() => End::Held(Shown::new(format!("{removed} objects removed"), [*seq])),
+            Some((removed, left, seq)) if left.is_empty() => {
+                End::Held(Shown::new(format!("{removed} objects removed"), [*seq]))
+            }
             Some((_, left, seq)) => End::Broken(Shown::new(left.join("; "), [*seq])),
         }
     }
@@ -43,8 +45,19 @@ mod tests {
     #[test]
     fn the_last_cleanup_decides() {
         let left = EventFixture::new(1).cleaned(&["network x: in use"]);
-        assert_eq!(left.clone().judged(ONE), (Verdict::Fail, "network x: in use".into()));
-        assert_eq!(left.cleaned(&[]).judged(ONE).0, Verdict::Pass, "it was removed after all");
-        assert_eq!(EventFixture::new(1).judged(ONE).0, Verdict::NotApplicable, "kept");
+        assert_eq!(
+            left.clone().judged(ONE),
+            (Verdict::Fail, "network x: in use".into())
+        );
+        assert_eq!(
+            left.cleaned(&[]).judged(ONE).0,
+            Verdict::Pass,
+            "it was removed after all"
+        );
+        assert_eq!(
+            EventFixture::new(1).judged(ONE).0,
+            Verdict::NotApplicable,
+            "kept"
+        );
     }
 }

@@ -29,15 +29,34 @@ impl Rule for OneCluster {
             // a new cluster after a reset
             *self = Self::default();
         }
-        let Event::Etcd { node, sample } = &entry.event else { return None };
-        let status = sample.status.as_ref().filter(|status| status.cluster != MemberId(0))?;
-        let (id, who, seq) = self.first.get_or_insert_with(|| (status.cluster, node.clone(), entry.seq));
+        let Event::Etcd { node, sample } = &entry.event else {
+            return None;
+        };
+        let status = sample
+            .status
+            .as_ref()
+            .filter(|status| status.cluster != MemberId(0))?;
+        let (id, who, seq) = self
+            .first
+            .get_or_insert_with(|| (status.cluster, node.clone(), entry.seq));
         if *id != status.cluster {
             // the first one to report the other cluster may be this very node
-            let is_there =
-                |(name, other): &(&String, &NodeState)| *name != node && other.status.as_ref().is_some_and(|s| s.value.cluster == *id);
-            let who = view.nodes.iter().find(is_there).map_or(&*who, |(name, _)| name);
-            let saw = format!("{node} is in cluster {}, but {who} is in {id}", status.cluster);
+            let is_there = |(name, other): &(&String, &NodeState)| {
+                *name != node
+                    && other
+                        .status
+                        .as_ref()
+                        .is_some_and(|s| s.value.cluster == *id)
+            };
+            let who = view
+                .nodes
+                .iter()
+                .find(is_there)
+                .map_or(&*who, |(name, _)| name);
+            let saw = format!(
+                "{node} is in cluster {}, but {who} is in {id}",
+                status.cluster
+            );
             return Some(Shown::new(saw, [*seq, entry.seq]));
         }
         self.members.insert(status.id);
@@ -47,7 +66,10 @@ impl Rule for OneCluster {
 
     fn end(&self, view: &View) -> End {
         match &self.first {
-            Some((id, _, seq)) => End::Held(Shown::new(format!("{id}, of {} members", self.members.len()), [*seq, self.last])),
+            Some((id, _, seq)) => End::Held(Shown::new(
+                format!("{id}, of {} members", self.members.len()),
+                [*seq, self.last],
+            )),
             None => view.without_answers("no member reported a cluster ID"),
         }
     }
@@ -65,13 +87,26 @@ mod tests {
     fn a_member_of_another_cluster_breaks_it_though_no_list_holds_it() {
         let tale = || EventFixture::of_three();
         let broken = tale().cluster(3, 0xbad).looks(3, &[3]).judged(ONE);
-        assert_eq!((broken.0, broken.1.as_str()), (Verdict::Fail, "cp-3 is in cluster bad, but cp-1 is in c1"));
+        assert_eq!(
+            (broken.0, broken.1.as_str()),
+            (Verdict::Fail, "cp-3 is in cluster bad, but cp-1 is in c1")
+        );
     }
 
     #[test]
     fn a_reset_and_a_new_init_make_another_one() {
-        let tale = EventFixture::of_three().down(1).down(2).down(3).kubeadm(1, "init").cluster(1, 0xbad).looks(1, &[1]);
+        let tale = EventFixture::of_three()
+            .down(1)
+            .down(2)
+            .down(3)
+            .kubeadm(1, "init")
+            .cluster(1, 0xbad)
+            .looks(1, &[1]);
         assert_eq!(tale.judged(ONE).0, Verdict::Pass);
-        assert_eq!(EventFixture::new(1).initialized().judged(ONE).0, Verdict::Inconclusive, "nobody told");
+        assert_eq!(
+            EventFixture::new(1).initialized().judged(ONE).0,
+            Verdict::Inconclusive,
+            "nobody told"
+        );
     }
 }

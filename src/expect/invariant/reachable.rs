@@ -24,7 +24,9 @@ impl JoinCheck for AdvertisedUrls {
     fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         let probes = join.probes()?;
         if probes.advertised.as_ref()?.is_empty() || probes.neighbours.is_empty() {
-            return Err(Unjudged::NotCollected(NotCollected::because("there was no URL to try, or no other working control plane")));
+            return Err(Unjudged::NotCollected(NotCollected::because(
+                "there was no URL to try, or no other working control plane",
+            )));
         }
 
         let mut misleading = Vec::new();
@@ -33,13 +35,20 @@ impl JoinCheck for AdvertisedUrls {
             for (url, reached) in &neighbour.as_ref()?.reached {
                 match reached {
                     Ok(address) => {
-                        misleading.extend(wrong_node(*address, other, join).map(|node| format!("its URL {url} leads to {node}")));
+                        misleading.extend(
+                            wrong_node(*address, other, join)
+                                .map(|node| format!("its URL {url} leads to {node}")),
+                        );
                     }
                     Err(why) => unanswered.push(format!("{other} cannot reach it at {url}: {why}")),
                 }
             }
         }
-        if misleading.is_empty() && !unanswered.is_empty() { Err(Unjudged::NoAnswer(unanswered)) } else { Ok(misleading) }
+        if misleading.is_empty() && !unanswered.is_empty() {
+            Err(Unjudged::NoAnswer(unanswered))
+        } else {
+            Ok(misleading)
+        }
     }
 }
 
@@ -48,6 +57,14 @@ fn wrong_node<'a>(address: IpAddr, asking: &'a str, join: &InspectedJoin<'a>) ->
     if address.is_loopback() || address.is_unspecified() {
         return Some(asking);
     }
-    let others = join.view.cluster.nodes.iter().filter(|(name, node)| *name != join.node && node.has_member && !node.gone);
-    others.filter(|(_, node)| node.address.map(IpAddr::V4) == Some(address)).map(|(name, _)| name.as_str()).next()
+    let others = join
+        .view
+        .cluster
+        .nodes
+        .iter()
+        .filter(|(name, node)| *name != join.node && node.has_member && !node.gone);
+    others
+        .filter(|(_, node)| node.address.map(IpAddr::V4) == Some(address))
+        .map(|(name, _)| name.as_str())
+        .next()
 }

@@ -59,12 +59,19 @@ pub(super) struct Shown {
 
 impl Shown {
     pub(super) fn new(saw: impl Into<String>, evidence: impl Into<Vec<u64>>) -> Self {
-        Self { saw: saw.into(), evidence: evidence.into(), node: None }
+        Self {
+            saw: saw.into(),
+            evidence: evidence.into(),
+            node: None,
+        }
     }
 
     /// The same, about this node.
     pub(super) fn on(self, node: &str) -> Self {
-        Self { node: Some(node.to_owned()), ..self }
+        Self {
+            node: Some(node.to_owned()),
+            ..self
+        }
     }
 }
 
@@ -91,8 +98,15 @@ impl Examples {
     }
 
     pub(super) fn shown(&self, title: &str, between: &str) -> Shown {
-        let more = if self.more > 0 { format!("{between}and {} more", self.more) } else { String::new() };
-        Shown::new(format!("{title}{}{more}", self.first.join(between)), self.evidence.clone())
+        let more = if self.more > 0 {
+            format!("{between}and {} more", self.more)
+        } else {
+            String::new()
+        };
+        Shown::new(
+            format!("{title}{}{more}", self.first.join(between)),
+            self.evidence.clone(),
+        )
     }
 }
 
@@ -124,7 +138,12 @@ pub struct CaseSetup {
 
 impl Default for CaseSetup {
     fn default() -> Self {
-        Self { max_learners: MAX_LEARNERS, has_load: true, has_external_etcd: false, adds_learners: true }
+        Self {
+            max_learners: MAX_LEARNERS,
+            has_load: true,
+            has_external_etcd: false,
+            adds_learners: true,
+        }
     }
 }
 
@@ -151,7 +170,9 @@ impl View<'_> {
         match self.watched_for() {
             _ if self.setup.has_external_etcd => End::NotApplicable(EXTERNAL_ETCD.into()),
             None => End::NotApplicable("no cluster was initialized".into()),
-            Some(time) if time < self.extended(FIRST_EVIDENCE) => End::NotApplicable("the case ended right after init".into()),
+            Some(time) if time < self.extended(FIRST_EVIDENCE) => {
+                End::NotApplicable("the case ended right after init".into())
+            }
             Some(_) => End::Inconclusive(why.into()),
         }
     }
@@ -168,7 +189,14 @@ impl View<'_> {
 
     /// The node whose join has just succeeded, if it was to add a member to etcd.
     pub(super) fn joined_with_member<'e>(&self, event: &'e Event) -> Option<&'e str> {
-        let Event::Worked { work: Work::Join, on, .. } = event else { return None };
+        let Event::Worked {
+            work: Work::Join,
+            on,
+            ..
+        } = event
+        else {
+            return None;
+        };
         (!self.setup.has_external_etcd && self.nodes.get(on)?.has_member).then_some(on)
     }
 }
@@ -180,13 +208,22 @@ pub(super) const ONE_VOTER: &str = "there was one voter all the time";
 
 /// The members as text.
 pub(super) fn names(list: &[Member]) -> String {
-    let one = |member: &Member| if member.learner { format!("{} (learner)", member.label()) } else { member.label() };
+    let one = |member: &Member| {
+        if member.learner {
+            format!("{} (learner)", member.label())
+        } else {
+            member.label()
+        }
+    };
     list.iter().map(one).collect::<Vec<_>>().join(", ")
 }
 
 /// The term and the leader that a member reports.
 pub(super) fn leader(sample: &EtcdSample) -> Option<(u64, MemberId)> {
-    let status = sample.status.as_ref().filter(|status| status.leader != MemberId(0))?;
+    let status = sample
+        .status
+        .as_ref()
+        .filter(|status| status.leader != MemberId(0))?;
     Some((status.term, status.leader))
 }
 

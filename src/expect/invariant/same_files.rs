@@ -38,10 +38,16 @@ pub(super) struct Files;
 impl JoinCheck for Files {
     fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         let nodes = join.comparison()?;
-        let mut flaws = if should_have_the_same_files(nodes)? { missing_and_extra(nodes) } else { Vec::new() };
+        let mut flaws = if should_have_the_same_files(nodes)? {
+            missing_and_extra(nodes)
+        } else {
+            Vec::new()
+        };
         for (path, file) in nodes.joined.files.iter().filter(|(_, file)| file.is_new) {
             let first = nodes.first.files.get(path).filter(|first| first.is_new);
-            let flaw = first.and_then(|first| compare(first, file)).or_else(|| check_alone(path, file));
+            let flaw = first
+                .and_then(|first| compare(first, file))
+                .or_else(|| check_alone(path, file));
             flaws.extend(flaw.map(|flaw| format!("{} {flaw}", file_name(path))));
         }
         Ok(flaws)
@@ -49,19 +55,39 @@ impl JoinCheck for Files {
 }
 
 fn should_have_the_same_files(nodes: Comparison<'_>) -> Result<bool, Unjudged> {
-    let skips_files = nodes.skipped_phases().any(|phase| !PHASES_WITHOUT_FILES.iter().any(|start| phase.starts_with(start)));
+    let skips_files = nodes.skipped_phases().any(|phase| {
+        !PHASES_WITHOUT_FILES
+            .iter()
+            .any(|start| phase.starts_with(start))
+    });
     Ok(!skips_files && !nodes.has_version_skew() && !nodes.has_changed("featureGates")?)
 }
 
 fn missing_and_extra(nodes: Comparison<'_>) -> Vec<String> {
     // folders follow from the files in them, or from the configuration
     let is_written = |(_, file): &(&String, &File)| file.is_new && file.content != Content::Folder;
-    let missing =
-        nodes.first.files.iter().filter(is_written).filter(|(path, _)| *path != SUPER_ADMIN && !nodes.joined.files.contains_key(*path));
-    let extra = nodes.joined.files.iter().filter(is_written).filter(|(path, _)| !nodes.first.files.contains_key(*path));
+    let missing = nodes
+        .first
+        .files
+        .iter()
+        .filter(is_written)
+        .filter(|(path, _)| *path != SUPER_ADMIN && !nodes.joined.files.contains_key(*path));
+    let extra = nodes
+        .joined
+        .files
+        .iter()
+        .filter(is_written)
+        .filter(|(path, _)| !nodes.first.files.contains_key(*path));
 
     let missing = missing.map(|(path, _)| format!("{} is missing", file_name(path)));
-    missing.chain(extra.map(|(path, _)| format!("has {}, which the first control plane does not have", file_name(path)))).collect()
+    missing
+        .chain(extra.map(|(path, _)| {
+            format!(
+                "has {}, which the first control plane does not have",
+                file_name(path)
+            )
+        }))
+        .collect()
 }
 
 fn compare(first: &File, joined: &File) -> Option<String> {
@@ -73,9 +99,17 @@ fn compare(first: &File, joined: &File) -> Option<String> {
         _ => differing,
     };
     if differing != 0 {
-        return Some(format!("has mode {:o}, but {:o} on the first control plane", joined.mode, first.mode));
+        return Some(format!(
+            "has mode {:o}, but {:o} on the first control plane",
+            joined.mode, first.mode
+        ));
     }
-    (first.owner != joined.owner).then(|| format!("belongs to {}, but to {} on the first control plane", joined.owner, first.owner))
+    (first.owner != joined.owner).then(|| {
+        format!(
+            "belongs to {}, but to {} on the first control plane",
+            joined.owner, first.owner
+        )
+    })
 }
 
 /// What is wrong with a file even if the first control plane has it too.

@@ -29,33 +29,60 @@ impl JoinCheck for Kubeconfigs {
         let nodes = join.comparison()?;
         let mut flaws = Vec::new();
         for file in nodes.files_on_both() {
-            let Some((first, joined)) = kubeconfig(nodes.first, file.path).zip(kubeconfig(nodes.joined, file.path)) else { continue };
+            let Some((first, joined)) =
+                kubeconfig(nodes.first, file.path).zip(kubeconfig(nodes.joined, file.path))
+            else {
+                continue;
+            };
             let mut of_file = compare_settings(first, joined, nodes);
             of_file.extend(compare_servers(file.path, first, joined, nodes)?);
             of_file.extend(compare_users(file.path, first, joined, join)?);
-            flaws.extend(of_file.into_iter().map(|flaw| format!("{} {flaw}", file_name(file.path))));
+            flaws.extend(
+                of_file
+                    .into_iter()
+                    .map(|flaw| format!("{} {flaw}", file_name(file.path))),
+            );
         }
         Ok(flaws)
     }
 }
 
 fn kubeconfig<'a>(node: &'a Inspection, path: &str) -> Option<&'a Kubeconfig> {
-    if let Content::Kubeconfig(kubeconfig) = &node.files.get(path)?.content { Some(kubeconfig) } else { None }
+    if let Content::Kubeconfig(kubeconfig) = &node.files.get(path)?.content {
+        Some(kubeconfig)
+    } else {
+        None
+    }
 }
 
 fn compare_settings(first: &Kubeconfig, joined: &Kubeconfig, nodes: Comparison<'_>) -> Vec<String> {
     let mut flaws = describe_set(&joined.other_settings, &first.other_settings);
-    if !nodes.joined.certificates(CLUSTER_CA).iter().any(|ca| joined.authorities.contains(&ca.public_key)) {
+    if !nodes
+        .joined
+        .certificates(CLUSTER_CA)
+        .iter()
+        .any(|ca| joined.authorities.contains(&ca.public_key))
+    {
         flaws.push("does not trust the cluster's CA".into());
     }
     flaws
 }
 
 /// Without a load balancer, the first control plane's address is also the cluster's endpoint. The file says which of the two is meant.
-fn compare_servers(path: &str, first: &Kubeconfig, joined: &Kubeconfig, nodes: Comparison<'_>) -> Result<Option<String>, Unjudged> {
+fn compare_servers(
+    path: &str,
+    first: &Kubeconfig,
+    joined: &Kubeconfig,
+    nodes: Comparison<'_>,
+) -> Result<Option<String>, Unjudged> {
     let own_server = format!("https://{}:6443", nodes.joined.address);
-    let uses_endpoint = kubeconfig(nodes.first, ADMIN).is_some_and(|admin| admin.server == first.server);
-    let expected = if path == ADMIN { first.server.clone() } else { nodes.with_own_addresses(&first.server) };
+    let uses_endpoint =
+        kubeconfig(nodes.first, ADMIN).is_some_and(|admin| admin.server == first.server);
+    let expected = if path == ADMIN {
+        first.server.clone()
+    } else {
+        nodes.with_own_addresses(&first.server)
+    };
 
     let is_right = joined.server == expected
         // in some versions `init` leaves the kubelet with the endpoint, and `join` does not
@@ -65,12 +92,19 @@ fn compare_servers(path: &str, first: &Kubeconfig, joined: &Kubeconfig, nodes: C
     Ok((!is_right).then(|| format!("leads to {}, not to {expected}", joined.server)))
 }
 
-fn compare_users(path: &str, first: &Kubeconfig, joined: &Kubeconfig, join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+fn compare_users(
+    path: &str,
+    first: &Kubeconfig,
+    joined: &Kubeconfig,
+    join: &InspectedJoin<'_>,
+) -> Result<Vec<String>, Unjudged> {
     match (&first.client, &joined.client) {
         (None, _) => Ok(Vec::new()),
         (Some(_), None) => Ok(vec!["has no client certificate".into()]),
         // the first kubelet has its certificate from kubeadm, and later ones from the controller manager
-        (Some(first), Some(joined)) if path == KUBELET => Ok(compare_subjects(first, joined, join.comparison()?)),
+        (Some(first), Some(joined)) if path == KUBELET => {
+            Ok(compare_subjects(first, joined, join.comparison()?))
+        }
         (Some(first), Some(joined)) => compare(first, joined, join),
     }
 }

@@ -40,19 +40,42 @@ impl JoinCheck for KubeletSettings {
 }
 
 fn allowed_settings(path: &str, nodes: Comparison<'_>) -> Result<Allowed, Unjudged> {
-    let changed = nodes.changed_kubelet_settings()?.into_iter().map(|setting| setting.path).collect();
+    let changed = nodes
+        .changed_kubelet_settings()?
+        .into_iter()
+        .map(|setting| setting.path)
+        .collect();
     // all nodes get one configuration, with whatever addresses are in it
-    let mut allowed = Allowed { free: changed, fixed: vec![FieldPath::default()], ..Allowed::default() };
+    let mut allowed = Allowed {
+        free: changed,
+        fixed: vec![FieldPath::default()],
+        ..Allowed::default()
+    };
     allowed.add_patches(PATCH_TARGET, path, nodes);
     Ok(allowed)
 }
 
 fn allowed_flags(nodes: Comparison<'_>) -> Allowed {
     let [first, joined] = [nodes.first, nodes.joined].map(|node| &node.inputs.node.kubelet_args);
-    let is_asked_alike = |name: &str| first.get(name).map(|value| nodes.with_own_addresses(value)).as_ref() == joined.get(name);
-    let asked_differently = first.keys().chain(joined.keys()).map(String::as_str).filter(|name| !is_asked_alike(name));
+    let is_asked_alike = |name: &str| {
+        first
+            .get(name)
+            .map(|value| nodes.with_own_addresses(value))
+            .as_ref()
+            == joined.get(name)
+    };
+    let asked_differently = first
+        .keys()
+        .chain(joined.keys())
+        .map(String::as_str)
+        .filter(|name| !is_asked_alike(name));
 
     // kubeadm sets the first only on a node that is not called like its host, and takes the second from the image repository
     let free = asked_differently.chain(["hostname-override", "pod-infra-container-image"]);
-    Allowed { free: free.map(|name| FieldPath::of(&["command", &format!("--{name}")])).collect(), ..Allowed::default() }
+    Allowed {
+        free: free
+            .map(|name| FieldPath::of(&["command", &format!("--{name}")]))
+            .collect(),
+        ..Allowed::default()
+    }
 }

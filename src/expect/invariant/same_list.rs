@@ -39,11 +39,16 @@ type Voter<'a> = (&'a str, &'a Held<Vec<Member>>, &'a Held<MemberStatus>);
 impl Rule for SameList {
     fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
         self.has_second_voter |= view.joined_with_member(&entry.event).is_some();
-        let Event::Etcd { node, .. } = &entry.event else { return None };
+        let Event::Etcd { node, .. } = &entry.event else {
+            return None;
+        };
         let voters: Vec<Voter<'_>> = view.voters().collect();
         let one = voters.iter().find(|(name, ..)| name == node)?;
         self.most = self.most.max(voters.len());
-        for other in voters.iter().filter(|other| other.0 != one.0 && know_each_other(one, other)) {
+        for other in voters
+            .iter()
+            .filter(|other| other.0 != one.0 && know_each_other(one, other))
+        {
             let (a, b) = (one.1, other.1);
             if a.value == b.value {
                 self.compared += 1;
@@ -53,7 +58,11 @@ impl Rule for SameList {
             // only the time in which both lists were observed
             let apart = a.last.min(b.last).since(a.since.max(b.since));
             self.longest = self.longest.max(apart);
-            if apart >= view.extended(SPREAD) && a.samples > 1 && b.samples > 1 && view.is_quiet(view.extended(SETTLE)) {
+            if apart >= view.extended(SPREAD)
+                && a.samples > 1
+                && b.samples > 1
+                && view.is_quiet(view.extended(SETTLE))
+            {
                 let saw = format!(
                     "for {}, the list of {} was {}, and that of {} was {}",
                     human(apart),
@@ -71,20 +80,36 @@ impl Rule for SameList {
     fn end(&self, view: &View) -> End {
         if self.compared == 0 {
             return match view.most_voters {
-                _ if self.has_second_voter => End::Inconclusive("no two voters returned their lists".into()),
+                _ if self.has_second_voter => {
+                    End::Inconclusive("no two voters returned their lists".into())
+                }
                 0 => view.without_answers("no voter returned a list"),
                 1 => End::NotApplicable(ONE_VOTER.into()),
                 _ => End::NotApplicable("there were never two working voters".into()),
             };
         }
-        let apart = if self.longest.is_zero() { String::new() } else { format!(", apart for {} at the longest", human(self.longest)) };
-        End::Held(Shown::new(format!("the same list {} times, on up to {} voters{apart}", self.compared, self.most), self.last.clone()))
+        let apart = if self.longest.is_zero() {
+            String::new()
+        } else {
+            format!(", apart for {} at the longest", human(self.longest))
+        };
+        End::Held(Shown::new(
+            format!(
+                "the same list {} times, on up to {} voters{apart}",
+                self.compared, self.most
+            ),
+            self.last.clone(),
+        ))
     }
 }
 
 /// A removed member may not know that it was removed, and the others' lists no longer concern it.
 fn know_each_other(a: &Voter<'_>, b: &Voter<'_>) -> bool {
-    let holds = |a: &Voter<'_>, b: &Voter<'_>| a.1.value.iter().any(|member| member.id == b.2.value.id && !member.learner);
+    let holds = |a: &Voter<'_>, b: &Voter<'_>| {
+        a.1.value
+            .iter()
+            .any(|member| member.id == b.2.value.id && !member.learner)
+    };
     holds(a, b) && holds(b, a)
 }
 
@@ -100,11 +125,18 @@ mod tests {
     fn a_list_that_stays_another_breaks_it() {
         let mut tale = EventFixture::of_three();
         for _ in 0..5 {
-            tale = tale.wait(1_000).looks(1, &[1, 2, 3]).looks(2, &[1, 2]).looks(3, &[1, 2, 3]);
+            tale = tale
+                .wait(1_000)
+                .looks(1, &[1, 2, 3])
+                .looks(2, &[1, 2])
+                .looks(3, &[1, 2, 3]);
         }
         let (verdict, saw) = tale.judged(ONE);
         assert_eq!(verdict, Verdict::Fail);
-        assert_eq!(saw, "for 3.0s, the list of cp-2 was cp-1, cp-2, and that of cp-1 was cp-1, cp-2, cp-3");
+        assert_eq!(
+            saw,
+            "for 3.0s, the list of cp-2 was cp-1, cp-2, and that of cp-1 was cp-1, cp-2, cp-3"
+        );
     }
 
     #[test]
@@ -115,22 +147,51 @@ mod tests {
         }
         let late = late.wait(100).looks(2, &[1, 2]);
         let (verdict, saw) = late.judged(ONE);
-        assert_eq!((verdict, saw.contains("apart for 1.8s")), (Verdict::Pass, true), "{saw}");
+        assert_eq!(
+            (verdict, saw.contains("apart for 1.8s")),
+            (Verdict::Pass, true),
+            "{saw}"
+        );
         let mut removed = EventFixture::of_three();
         for _ in 0..6 {
-            removed = removed.wait(1_000).looks(1, &[1, 2]).looks(2, &[1, 2]).looks(3, &[1, 2, 3]);
+            removed = removed
+                .wait(1_000)
+                .looks(1, &[1, 2])
+                .looks(2, &[1, 2])
+                .looks(3, &[1, 2, 3]);
         }
         assert_eq!(removed.judged(ONE).0, Verdict::Pass);
         let apart = |mut tale: EventFixture, rounds| {
             for _ in 0..rounds {
-                tale = tale.wait(1_000).looks(1, &[1, 2, 3]).looks(2, &[1, 2]).looks(3, &[1, 2, 3]);
+                tale = tale
+                    .wait(1_000)
+                    .looks(1, &[1, 2, 3])
+                    .looks(2, &[1, 2])
+                    .looks(3, &[1, 2, 3]);
             }
             tale
         };
-        let cut =
-            apart(EventFixture::of_three().fault(FaultMoment::Injected { proof: "12 packets".into() }), 20).fault(FaultMoment::Healed);
-        assert_eq!(apart(cut.clone(), 4).looks(2, &[1, 2, 3]).judged(ONE).0, Verdict::Pass, "who is cut off hears of no change");
-        assert_eq!(apart(cut, 6).judged(ONE).0, Verdict::Fail, "it had its time");
-        assert_eq!(EventFixture::new(1).looks(1, &[1]).judged(ONE).0, Verdict::NotApplicable, "one voter alone");
+        let cut = apart(
+            EventFixture::of_three().fault(FaultMoment::Injected {
+                proof: "12 packets".into(),
+            }),
+            20,
+        )
+        .fault(FaultMoment::Healed);
+        assert_eq!(
+            apart(cut.clone(), 4).looks(2, &[1, 2, 3]).judged(ONE).0,
+            Verdict::Pass,
+            "who is cut off hears of no change"
+        );
+        assert_eq!(
+            apart(cut, 6).judged(ONE).0,
+            Verdict::Fail,
+            "it had its time"
+        );
+        assert_eq!(
+            EventFixture::new(1).looks(1, &[1]).judged(ONE).0,
+            Verdict::NotApplicable,
+            "one voter alone"
+        );
     }
 }

@@ -28,10 +28,22 @@ struct StaticPod {
 }
 
 const STATIC_PODS: [StaticPod; 4] = [
-    StaticPod { name: "etcd", section: &["etcd", "local"] },
-    StaticPod { name: "kube-apiserver", section: &["apiServer"] },
-    StaticPod { name: "kube-controller-manager", section: &["controllerManager"] },
-    StaticPod { name: "kube-scheduler", section: &["scheduler"] },
+    StaticPod {
+        name: "etcd",
+        section: &["etcd", "local"],
+    },
+    StaticPod {
+        name: "kube-apiserver",
+        section: &["apiServer"],
+    },
+    StaticPod {
+        name: "kube-controller-manager",
+        section: &["controllerManager"],
+    },
+    StaticPod {
+        name: "kube-scheduler",
+        section: &["scheduler"],
+    },
 ];
 
 /// Settings of the `ClusterConfiguration` that do not show in any manifest.
@@ -53,7 +65,10 @@ impl JoinCheck for Manifests {
         for pod in &STATIC_PODS {
             let path = pod.path();
             if nodes.files_on_both().any(|file| file.path == path) {
-                flaws.extend(pod.allowed_differences(nodes)?.other_differences(&path, nodes));
+                flaws.extend(
+                    pod.allowed_differences(nodes)?
+                        .other_differences(&path, nodes),
+                );
             }
         }
         Ok(flaws)
@@ -74,32 +89,51 @@ impl StaticPod {
     }
 
     fn allowed_differences(&self, nodes: Comparison<'_>) -> Result<Allowed, Unjudged> {
-        let mut allowed = Allowed { has_other_defaults: nodes.has_version_skew(), ..Allowed::default() };
+        let mut allowed = Allowed {
+            has_other_defaults: nodes.has_version_skew(),
+            ..Allowed::default()
+        };
         // the invariant `initial-cluster` judges these
-        allowed.free.extend(["initial-cluster", "initial-cluster-state"].map(|name| self.flag(name)));
-        if nodes.first.inputs.node.health_check_timeout != nodes.joined.inputs.node.health_check_timeout {
-            allowed.free.push(self.container().and("startupProbe").and("failureThreshold"));
+        allowed
+            .free
+            .extend(["initial-cluster", "initial-cluster-state"].map(|name| self.flag(name)));
+        if nodes.first.inputs.node.health_check_timeout
+            != nodes.joined.inputs.node.health_check_timeout
+        {
+            allowed
+                .free
+                .push(self.container().and("startupProbe").and("failureThreshold"));
         }
         allowed.add_patches(self.name, &self.path(), nodes);
-        allowed.fixed.extend(self.configured_fields(nodes.joined.inputs.cluster.as_ref()?));
+        allowed
+            .fixed
+            .extend(self.configured_fields(nodes.joined.inputs.cluster.as_ref()?));
 
         for setting in nodes.changed_cluster_settings()? {
             let segments = setting.path.segments();
-            let is_about_another_pod = STATIC_PODS.iter().any(|pod| pod.name != self.name && segments.starts_with(pod.section));
+            let is_about_another_pod = STATIC_PODS
+                .iter()
+                .any(|pod| pod.name != self.name && segments.starts_with(pod.section));
             match segments.strip_prefix(self.section).unwrap_or(&segments) {
                 _ if is_about_another_pod => {}
                 [key, ..] if ELSEWHERE.contains(key) || key.ends_with("SANs") => {}
                 ["extraArgs", name, ..] => allowed.free.push(self.flag(name)),
                 ["extraEnvs", name, ..] => allowed.free.push(self.container().and("env").and(name)),
                 ["extraVolumes", name, ..] => {
-                    allowed.free.extend([FieldPath::of(&["spec", "volumes", name]), self.container().and("volumeMounts").and(name)]);
+                    allowed.free.extend([
+                        FieldPath::of(&["spec", "volumes", name]),
+                        self.container().and("volumeMounts").and(name),
+                    ]);
                 }
                 // versions, images, networks, folders and feature gates, which show in several places
                 _ => {
                     allowed.has_other_defaults = true;
-                    allowed
-                        .changed_values
-                        .extend(setting.values.into_iter().filter(|value| !["", "true", "false"].contains(&value.as_str())));
+                    allowed.changed_values.extend(
+                        setting
+                            .values
+                            .into_iter()
+                            .filter(|value| !["", "true", "false"].contains(&value.as_str())),
+                    );
                 }
             }
         }
@@ -112,8 +146,17 @@ impl StaticPod {
         let names: Vec<&str> = match &section["extraArgs"] {
             // v1beta3
             Value::Object(args) => args.keys().map(String::as_str).collect(),
-            args => args.as_array().into_iter().flatten().filter_map(|arg| arg["name"].as_str()).collect(),
+            args => args
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|arg| arg["name"].as_str())
+                .collect(),
         };
-        names.into_iter().map(|name| self.flag(name)).chain([self.container().and("env")]).collect()
+        names
+            .into_iter()
+            .map(|name| self.flag(name))
+            .chain([self.container().and("env")])
+            .collect()
     }
 }

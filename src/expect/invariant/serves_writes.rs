@@ -27,6 +27,10 @@ impl JoinCheck for Writes {
         if let Err(why) = &probes.api_write {
             unanswered.push(format!("its API server does not serve a write: {why}"));
         }
-        if unanswered.is_empty() { Ok(Vec::new()) } else { Err(Unjudged::NoAnswer(unanswered)) }
+        if unanswered.is_empty() {
+            Ok(Vec::new())
+        } else {
+            Err(Unjudged::NoAnswer(unanswered))
+        }
     }
 }

@@ -25,19 +25,27 @@ fn yes() -> bool {
 
 impl Default for Invariants {
     fn default() -> Self {
-        Self { fail_fast: true, off: Vec::new() }
+        Self {
+            fail_fast: true,
+            off: Vec::new(),
+        }
     }
 }
 
 impl Invariants {
     /// No invariant is checked.
     pub fn none() -> Self {
-        Self { fail_fast: false, off: Invariant::ALL.to_vec() }
+        Self {
+            fail_fast: false,
+            off: Invariant::ALL.to_vec(),
+        }
     }
 
     /// The invariants that are checked, in the order of the documentation.
     pub fn on(&self) -> impl Iterator<Item = Invariant> {
-        Invariant::ALL.into_iter().filter(|one| !self.off.contains(one))
+        Invariant::ALL
+            .into_iter()
+            .filter(|one| !self.off.contains(one))
     }
 
     /// Do control planes have to be inspected?

@@ -31,17 +31,30 @@ pub(super) struct Started {
 
 impl Rule for Started {
     fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
-        let Event::Etcd { sample, .. } = &entry.event else { return None };
+        let Event::Etcd { sample, .. } = &entry.event else {
+            return None;
+        };
         let list = view.latest().filter(|_| sample.members.is_some())?;
         self.most = self.most.max(list.value.len());
         self.last = Some(list.seq);
-        self.nameless.retain(|id, _| list.value.iter().any(|member| member.id == *id && !member.started()));
+        self.nameless.retain(|id, _| {
+            list.value
+                .iter()
+                .any(|member| member.id == *id && !member.started())
+        });
         for member in list.value.iter().filter(|member| !member.started()) {
-            let (first, seq) = *self.nameless.entry(member.id).or_insert((sample.seen, entry.seq));
+            let (first, seq) = *self
+                .nameless
+                .entry(member.id)
+                .or_insert((sample.seen, entry.seq));
             let (who, waits, since) = clock(member, first, view);
             let age = sample.seen.since(since);
             if !waits && age >= view.extended(WITHIN) {
-                let saw = format!("member {} of {who} is without a name, and no join of it has run for {}", member.id, human(age));
+                let saw = format!(
+                    "member {} of {who} is without a name, and no join of it has run for {}",
+                    member.id,
+                    human(age)
+                );
                 return Some(Shown::new(saw, [seq, entry.seq]).on(&who));
             }
         }
@@ -51,10 +64,14 @@ impl Rule for Started {
     fn end(&self, view: &View) -> End {
         match (self.last, self.nameless.iter().next()) {
             (None, _) => view.without_answers("no voter returned a list"),
-            (Some(_), Some((id, _))) => {
-                End::NotApplicable(format!("member {id} had no name at the end, but for less than {}", human(view.extended(WITHIN))))
-            }
-            (Some(last), None) => End::Held(Shown::new(format!("all of up to {} members have names", self.most), [last])),
+            (Some(_), Some((id, _))) => End::NotApplicable(format!(
+                "member {id} had no name at the end, but for less than {}",
+                human(view.extended(WITHIN))
+            )),
+            (Some(last), None) => End::Held(Shown::new(
+                format!("all of up to {} members have names", self.most),
+                [last],
+            )),
         }
     }
 }
@@ -62,14 +79,25 @@ impl Rule for Started {
 /// The member's node, whether its join is still running, and when it ended.
 fn clock(member: &Member, first: Stamp, view: &View) -> (String, bool, Stamp) {
     let later = |joined: Option<Stamp>| joined.map_or(first, |joined| joined.max(first));
-    if let Some((name, node)) = view.node_of(member).and_then(|name| Some((name, view.nodes.get(name)?))) {
+    if let Some((name, node)) = view
+        .node_of(member)
+        .and_then(|name| Some((name, view.nodes.get(name)?)))
+    {
         if !view.has_kubeadm {
-            return (name.to_owned(), node.etcd_runs.is_none(), later(node.etcd_runs));
+            return (
+                name.to_owned(),
+                node.etcd_runs.is_none(),
+                later(node.etcd_runs),
+            );
         }
         return (name.to_owned(), node.joining, later(node.joined));
     }
     let joined = view.nodes.values().filter_map(|node| node.joined).max();
-    (member.peer_urls.join(" "), view.nodes.values().any(|node| node.joining), later(joined))
+    (
+        member.peer_urls.join(" "),
+        view.nodes.values().any(|node| node.joining),
+        later(joined),
+    )
 }
 
 #[cfg(test)]
@@ -81,40 +109,99 @@ mod tests {
     const ONE: Invariant = Invariant::Started;
 
     fn joining() -> EventFixture {
-        EventFixture::new(2).looks(1, &[1]).kubeadm(2, "join").adds(1, 2)
+        EventFixture::new(2)
+            .looks(1, &[1])
+            .kubeadm(2, "join")
+            .adds(1, 2)
     }
 
     #[test]
     fn a_member_that_never_starts_breaks_it_after_its_join() {
         let tale = joining().wait(60_000).adds(1, 2);
-        assert_eq!(tale.clone().judged(ONE).0, Verdict::NotApplicable, "its join goes on");
-        let tale = tale.ends(2, Some(1), Some("etcd-join: timed out")).wait(9_000).adds(1, 2);
-        assert_eq!(tale.clone().judged(ONE).0, Verdict::NotApplicable, "there is time yet");
+        assert_eq!(
+            tale.clone().judged(ONE).0,
+            Verdict::NotApplicable,
+            "its join goes on"
+        );
+        let tale = tale
+            .ends(2, Some(1), Some("etcd-join: timed out"))
+            .wait(9_000)
+            .adds(1, 2);
+        assert_eq!(
+            tale.clone().judged(ONE).0,
+            Verdict::NotApplicable,
+            "there is time yet"
+        );
         let (verdict, saw) = tale.wait(1_500).adds(1, 2).judged(ONE);
-        assert_eq!((verdict, saw.as_str()), (Verdict::Fail, "member 2 of cp-2 is without a name, and no join of it has run for 10.5s"));
+        assert_eq!(
+            (verdict, saw.as_str()),
+            (
+                Verdict::Fail,
+                "member 2 of cp-2 is without a name, and no join of it has run for 10.5s"
+            )
+        );
     }
 
     #[test]
     fn on_a_slow_machine_it_has_more_time() {
-        let late = |patience| joining().ends(2, Some(0), None).wait(19_000).adds(1, 2).looks(1, &[1, 2]).patient(patience);
-        assert_eq!((late(1).judged(ONE).0, late(2).judged(ONE).0), (Verdict::Fail, Verdict::Pass));
+        let late = |patience| {
+            joining()
+                .ends(2, Some(0), None)
+                .wait(19_000)
+                .adds(1, 2)
+                .looks(1, &[1, 2])
+                .patient(patience)
+        };
+        assert_eq!(
+            (late(1).judged(ONE).0, late(2).judged(ONE).0),
+            (Verdict::Fail, Verdict::Pass)
+        );
     }
 
     #[test]
     fn in_an_etcd_alone_the_clock_begins_with_the_process() {
-        let added = || EventFixture::new(2).looks(1, &[1]).adds(1, 2).wait(60_000).adds(1, 2);
-        assert_eq!(added().judged(ONE).0, Verdict::NotApplicable, "the workflow has not started it yet");
+        let added = || {
+            EventFixture::new(2)
+                .looks(1, &[1])
+                .adds(1, 2)
+                .wait(60_000)
+                .adds(1, 2)
+        };
+        assert_eq!(
+            added().judged(ONE).0,
+            Verdict::NotApplicable,
+            "the workflow has not started it yet"
+        );
         let runs = added().runs(2).wait(9_000).adds(1, 2);
-        assert_eq!(runs.clone().judged(ONE).0, Verdict::NotApplicable, "there is time yet");
+        assert_eq!(
+            runs.clone().judged(ONE).0,
+            Verdict::NotApplicable,
+            "there is time yet"
+        );
         assert_eq!(runs.wait(1_500).adds(1, 2).judged(ONE).0, Verdict::Fail);
     }
 
     #[test]
     fn one_that_starts_late_or_is_removed_does_not() {
-        let late = joining().ends(2, Some(0), None).wait(9_900).adds(1, 2).wait(50).looks(1, &[1, 2]).wait(20_000).looks(1, &[1, 2]);
+        let late = joining()
+            .ends(2, Some(0), None)
+            .wait(9_900)
+            .adds(1, 2)
+            .wait(50)
+            .looks(1, &[1, 2])
+            .wait(20_000)
+            .looks(1, &[1, 2]);
         assert_eq!(late.judged(ONE).0, Verdict::Pass);
-        let removed = joining().ends(2, Some(1), None).wait(9_900).looks(1, &[1]).wait(9_900).looks(1, &[1]);
+        let removed = joining()
+            .ends(2, Some(1), None)
+            .wait(9_900)
+            .looks(1, &[1])
+            .wait(9_900)
+            .looks(1, &[1]);
         assert_eq!(removed.judged(ONE).0, Verdict::Pass);
-        assert_eq!(EventFixture::new(1).initialized().judged(ONE).0, Verdict::Inconclusive);
+        assert_eq!(
+            EventFixture::new(1).initialized().judged(ONE).0,
+            Verdict::Inconclusive
+        );
     }
 }

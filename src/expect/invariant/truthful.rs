@@ -47,14 +47,28 @@ enum Look {
 
 impl Rule for Truthful {
     fn apply(&mut self, told: &Entry, view: &View) -> Option<Shown> {
-        let claim = |node: &String, joined| Claim { node: node.clone(), joined, at: told.at, seq: told.seq };
-        let member = |node: &String| view.nodes.get(node).filter(|node| node.has_member && !view.setup.has_external_etcd);
+        let claim = |node: &String, joined| Claim {
+            node: node.clone(),
+            joined,
+            at: told.at,
+            seq: told.seq,
+        };
+        let member = |node: &String| {
+            view.nodes
+                .get(node)
+                .filter(|node| node.has_member && !view.setup.has_external_etcd)
+        };
         match &told.event {
-            Event::Worked { work: Work::Join, on, .. } if member(on).is_some() => self.open.push(claim(on, true)),
+            Event::Worked {
+                work: Work::Join,
+                on,
+                ..
+            } if member(on).is_some() => self.open.push(claim(on, true)),
             Event::Etcd { .. } => {}
             Event::KubeadmFinished { node, code, .. } => {
                 // the view already includes the end of this join
-                if *code != Some(0) && member(node).is_some_and(|node| node.joined == Some(told.at)) {
+                if *code != Some(0) && member(node).is_some_and(|node| node.joined == Some(told.at))
+                {
                     self.open.push(claim(node, false));
                 }
                 return None;
@@ -71,12 +85,21 @@ impl Rule for Truthful {
 
     fn end(&self, view: &View) -> End {
         // After a failed join, the last lists are the best information.
-        let last = view.nodes.values().filter_map(|node| node.list.as_ref()).max_by_key(|list| list.last);
+        let last = view
+            .nodes
+            .values()
+            .filter_map(|node| node.list.as_ref())
+            .max_by_key(|list| list.last);
         let mut seen = self.seen.clone();
         for claim in &self.open {
-            match last.filter(|list| !claim.joined && list.last >= claim.at).map(|list| residue(claim, list, view)) {
+            match last
+                .filter(|list| !claim.joined && list.last >= claim.at)
+                .map(|list| residue(claim, list, view))
+            {
                 Some(Look::True(saw, shows)) => seen.push(saw, shows),
-                Some(Look::False(saw, shows)) => return End::Broken(Shown::new(saw, shows).on(&claim.node)),
+                Some(Look::False(saw, shows)) => {
+                    return End::Broken(Shown::new(saw, shows).on(&claim.node));
+                }
                 Some(Look::NotYet) | None => return unconfirmed(claim, view),
             }
         }
@@ -91,7 +114,11 @@ impl Truthful {
     fn look(&mut self, view: &View) -> Option<Shown> {
         let mut open = Vec::new();
         for claim in std::mem::take(&mut self.open) {
-            match if claim.joined { joined(&claim, view) } else { failed(&claim, view) } {
+            match if claim.joined {
+                joined(&claim, view)
+            } else {
+                failed(&claim, view)
+            } {
                 Look::True(saw, shows) => self.seen.push(saw, shows),
                 Look::False(saw, shows) => return Some(Shown::new(saw, shows).on(&claim.node)),
                 Look::NotYet => open.push(claim),
@@ -109,25 +136,46 @@ fn unconfirmed(claim: &Claim, view: &View) -> End {
         return End::NotApplicable(format!("{why}, while the workflow had members down"));
     }
     // an unchanged list is only published once a second
-    let last_sample = view.nodes.keys().filter_map(|node| view.last(node)).map(|sample| sample.seen).max();
-    if !claim.joined && last_sample.is_some_and(|seen| seen.since(claim.at) < view.extended(WITHIN)) {
-        return End::NotApplicable(format!("the case ended right after the join of {} had failed", claim.node));
+    let last_sample = view
+        .nodes
+        .keys()
+        .filter_map(|node| view.last(node))
+        .map(|sample| sample.seen)
+        .max();
+    if !claim.joined && last_sample.is_some_and(|seen| seen.since(claim.at) < view.extended(WITHIN))
+    {
+        return End::NotApplicable(format!(
+            "the case ended right after the join of {} had failed",
+            claim.node
+        ));
     }
     End::Inconclusive(why)
 }
 
 fn joined(claim: &Claim, view: &View) -> Look {
     let node = view.nodes.get(&claim.node);
-    let own = node.and_then(|node| view.fresh(node.status.as_ref())).filter(|status| !status.value.learner);
+    let own = node
+        .and_then(|node| view.fresh(node.status.as_ref()))
+        .filter(|status| !status.value.learner);
     // the member has the name that kubeadm was given, which need not be the container's
     let is_its = |member: &&Member| {
-        let answers_there = node.and_then(|node| node.status.as_ref()).is_some_and(|status| status.value.id == member.id);
-        member.started() && (answers_there || member.name == claim.node || view.node_of(member) == Some(&claim.node))
+        let answers_there = node
+            .and_then(|node| node.status.as_ref())
+            .is_some_and(|status| status.value.id == member.id);
+        member.started()
+            && (answers_there
+                || member.name == claim.node
+                || view.node_of(member) == Some(&claim.node))
     };
-    let entry = view.latest().and_then(|list| Some((list, list.value.iter().find(is_its)?)));
+    let entry = view
+        .latest()
+        .and_then(|list| Some((list, list.value.iter().find(is_its)?)));
     match (own, entry) {
         (Some(own), Some((list, member))) if !member.learner && member.id == own.value.id => {
-            Look::True(format!("{} joined, and is a voter that serves", claim.node), vec![claim.seq, list.seq, own.seq])
+            Look::True(
+                format!("{} joined, and is a voter that serves", claim.node),
+                vec![claim.seq, list.seq, own.seq],
+            )
         }
         // without the node's agent, nobody can tell
         _ if view.lost(&claim.node).is_some() => Look::NotYet,
@@ -137,10 +185,23 @@ fn joined(claim: &Claim, view: &View) -> Look {
                 Some((_, member)) if member.learner => "the list has it as a learner",
                 Some(_) => "the list has it as a voter",
             };
-            let serves = if own.is_some() { "its member answers as a voter" } else { "its member does not answer as a voter" };
-            let saw =
-                format!("kubeadm join on {} succeeded, but {} later {listed}, and {serves}", claim.node, human(view.extended(WITHIN)));
-            Look::False(saw, [Some(claim.seq), entry.map(|(list, _)| list.seq)].into_iter().flatten().collect())
+            let serves = if own.is_some() {
+                "its member answers as a voter"
+            } else {
+                "its member does not answer as a voter"
+            };
+            let saw = format!(
+                "kubeadm join on {} succeeded, but {} later {listed}, and {serves}",
+                claim.node,
+                human(view.extended(WITHIN))
+            );
+            Look::False(
+                saw,
+                [Some(claim.seq), entry.map(|(list, _)| list.seq)]
+                    .into_iter()
+                    .flatten()
+                    .collect(),
+            )
         }
         _ => Look::NotYet,
     }
@@ -148,7 +209,9 @@ fn joined(claim: &Claim, view: &View) -> Look {
 
 fn failed(claim: &Claim, view: &View) -> Look {
     match view.latest() {
-        Some(list) if list.last.since(claim.at) >= view.extended(RESIDUE) => residue(claim, list, view),
+        Some(list) if list.last.since(claim.at) >= view.extended(RESIDUE) => {
+            residue(claim, list, view)
+        }
         _ => Look::NotYet,
     }
 }
@@ -157,7 +220,9 @@ fn failed(claim: &Claim, view: &View) -> Look {
 fn residue(claim: &Claim, list: &Held<Vec<Member>>, view: &View) -> Look {
     let node = &claim.node;
     let address = view.nodes.get(node).and_then(|node| node.address);
-    let own = |member: &&Member| member.name == *node || address.is_some_and(|address| member.is_at(address));
+    let own = |member: &&Member| {
+        member.name == *node || address.is_some_and(|address| member.is_at(address))
+    };
     let shows = vec![claim.seq, list.seq];
     let what = match list.value.iter().find(own) {
         None => "no member",
@@ -165,7 +230,9 @@ fn residue(claim: &Claim, list: &Held<Vec<Member>>, view: &View) -> Look {
         Some(member) if member.learner => "a learner without a name",
         Some(member) if member.started() => "a voter",
         Some(_) => {
-            let saw = format!("the join of {node} failed and left a voter without a name: it counts for the quorum, but is not running");
+            let saw = format!(
+                "the join of {node} failed and left a voter without a name: it counts for the quorum, but is not running"
+            );
             return Look::False(saw, shows);
         }
     };
@@ -181,37 +248,88 @@ mod tests {
     const ONE: Invariant = Invariant::Truthful;
 
     fn joining() -> EventFixture {
-        EventFixture::new(2).looks(1, &[1]).down(2).kubeadm(2, "join").adds(1, 2)
+        EventFixture::new(2)
+            .looks(1, &[1])
+            .down(2)
+            .kubeadm(2, "join")
+            .adds(1, 2)
     }
 
     #[test]
     fn a_join_that_ended_well_must_have_given_a_voter_that_serves() {
-        let voter = joining().looks(1, &[1, 2]).looks(2, &[1, 2]).ends(2, Some(0), None).joined(2).wait(50).looks(1, &[1, 2]);
-        assert_eq!(voter.judged(ONE), (Verdict::Pass, "cp-2 joined, and is a voter that serves".into()));
-        let late = joining().ends(2, Some(0), None).joined(2).wait(9_800).looks(1, &[1, 2]).looks(2, &[1, 2]);
+        let voter = joining()
+            .looks(1, &[1, 2])
+            .looks(2, &[1, 2])
+            .ends(2, Some(0), None)
+            .joined(2)
+            .wait(50)
+            .looks(1, &[1, 2]);
+        assert_eq!(
+            voter.judged(ONE),
+            (
+                Verdict::Pass,
+                "cp-2 joined, and is a voter that serves".into()
+            )
+        );
+        let late = joining()
+            .ends(2, Some(0), None)
+            .joined(2)
+            .wait(9_800)
+            .looks(1, &[1, 2])
+            .looks(2, &[1, 2]);
         assert_eq!(late.judged(ONE).0, Verdict::Pass);
         // kubeadm saw a voter, but its process crashes repeatedly
         let dead = joining().looks(1, &[1, 2]).ends(2, Some(0), None).joined(2);
-        assert_eq!(dead.clone().judged(ONE).0, Verdict::Inconclusive, "it may come yet");
+        assert_eq!(
+            dead.clone().judged(ONE).0,
+            Verdict::Inconclusive,
+            "it may come yet"
+        );
         let (verdict, saw) = dead.wait(10_100).looks(1, &[1, 2]).judged(ONE);
         assert_eq!(verdict, Verdict::Fail);
-        assert!(saw.ends_with("the list has it as a voter, and its member does not answer as a voter"), "{saw}");
+        assert!(
+            saw.ends_with("the list has it as a voter, and its member does not answer as a voter"),
+            "{saw}"
+        );
     }
 
     #[test]
     fn a_failed_join_leaves_what_has_a_name() {
-        let failed = |tale: EventFixture| tale.wait(10).ends(2, Some(1), Some("etcd-join: x")).wait(1_100);
+        let failed = |tale: EventFixture| {
+            tale.wait(10)
+                .ends(2, Some(1), Some("etcd-join: x"))
+                .wait(1_100)
+        };
         for (tale, what) in [
             (failed(joining()).looks(1, &[1]), "no member"),
             (failed(joining()).adds(1, 2), "a learner without a name"),
-            (failed(joining()).learners(1, &[2]), "a learner without a name"),
+            (
+                failed(joining()).learners(1, &[2]),
+                "a learner without a name",
+            ),
             (failed(joining()).looks(1, &[1, 2]), "a voter"),
         ] {
-            assert_eq!(tale.judged(ONE), (Verdict::Pass, format!("cp-2 failed to join, and left {what}")));
+            assert_eq!(
+                tale.judged(ONE),
+                (
+                    Verdict::Pass,
+                    format!("cp-2 failed to join, and left {what}")
+                )
+            );
         }
-        assert_eq!(failed(joining()).nameless_voter(1, 2).judged(ONE).0, Verdict::Fail);
-        assert_eq!(failed(joining()).judged(ONE).0, Verdict::NotApplicable, "the case ends at once");
-        let nobody = EventFixture::new(2).kubeadm(1, "init").looks(1, &[1]).judged(ONE);
+        assert_eq!(
+            failed(joining()).nameless_voter(1, 2).judged(ONE).0,
+            Verdict::Fail
+        );
+        assert_eq!(
+            failed(joining()).judged(ONE).0,
+            Verdict::NotApplicable,
+            "the case ends at once"
+        );
+        let nobody = EventFixture::new(2)
+            .kubeadm(1, "init")
+            .looks(1, &[1])
+            .judged(ONE);
         assert_eq!(nobody, (Verdict::NotApplicable, "nobody joined".into()));
     }
 }

@@ -45,8 +45,14 @@ impl Rule for WriteGap {
         if let Event::Etcd { .. } = &entry.event {
             self.quorum(view);
         }
-        let Event::Called { call } = &entry.event else { return None };
-        if call.op == Op::Write { self.call(call, entry.seq, view) } else { None }
+        let Event::Called { call } = &entry.event else {
+            return None;
+        };
+        if call.op == Op::Write {
+            self.call(call, entry.seq, view)
+        } else {
+            None
+        }
     }
 
     fn end(&self, view: &View) -> End {
@@ -58,7 +64,14 @@ impl Rule for WriteGap {
             };
         }
         let (longest, evidence) = &self.longest;
-        End::Held(Shown::new(format!("{} writes, at most {} between two", self.acknowledged, human(*longest)), evidence.clone()))
+        End::Held(Shown::new(
+            format!(
+                "{} writes, at most {} between two",
+                self.acknowledged,
+                human(*longest)
+            ),
+            evidence.clone(),
+        ))
     }
 }
 
@@ -73,7 +86,14 @@ impl WriteGap {
             self.second = Some(view.now);
         }
         self.voters = voters;
-        let answers = view.voters().filter(|(.., status)| list.value.iter().any(|m| m.id == status.value.id && !m.learner)).count();
+        let answers = view
+            .voters()
+            .filter(|(.., status)| {
+                list.value
+                    .iter()
+                    .any(|m| m.id == status.value.id && !m.learner)
+            })
+            .count();
         if answers < quorum(voters) {
             self.no_quorum = Some(view.now);
         }
@@ -83,16 +103,35 @@ impl WriteGap {
         let waits = self.waits.map_or(call.began, |waits| waits.min(call.began));
         self.waits = Some(waits);
         let calm = view.disturbed().map(|at| at.after(view.extended(SETTLE)));
-        let from = [Some(waits), self.last.map(|(at, _)| at), calm, self.no_quorum].into_iter().flatten().max()?;
+        let from = [
+            Some(waits),
+            self.last.map(|(at, _)| at),
+            calm,
+            self.no_quorum,
+        ]
+        .into_iter()
+        .flatten()
+        .max()?;
         let gap = call.ended.since(from);
-        let evidence: Vec<u64> = self.last.map(|(_, seq)| seq).into_iter().chain([seq]).collect();
+        let evidence: Vec<u64> = self
+            .last
+            .map(|(_, seq)| seq)
+            .into_iter()
+            .chain([seq])
+            .collect();
         if gap > self.longest.0 {
             self.longest = (gap, evidence.clone());
         }
-        let second = self.second.is_some_and(|at| from.mono <= at.after(view.extended(SETTLE)).mono && at <= call.ended);
+        let second = self.second.is_some_and(|at| {
+            from.mono <= at.after(view.extended(SETTLE)).mono && at <= call.ended
+        });
         let bound = view.extended(if second { SECOND } else { BOUND });
         if gap > bound {
-            let saw = format!("no write was acknowledged for {}, with {} voters", human(gap), self.voters);
+            let saw = format!(
+                "no write was acknowledged for {}, with {} voters",
+                human(gap),
+                self.voters
+            );
             return Some(Shown::new(saw, evidence));
         }
         if call.end == CallEnd::Ok {
@@ -114,7 +153,12 @@ mod tests {
     /// Writes that are not acknowledged for this long, with samples in between.
     fn silent(mut tale: EventFixture, seconds: u64) -> EventFixture {
         for _ in 0..seconds {
-            tale = tale.wait(1_000).looks(1, &[1, 2, 3]).looks(2, &[1, 2, 3]).looks(3, &[1, 2, 3]).writes(1, 1_000, false);
+            tale = tale
+                .wait(1_000)
+                .looks(1, &[1, 2, 3])
+                .looks(2, &[1, 2, 3])
+                .looks(3, &[1, 2, 3])
+                .writes(1, 1_000, false);
         }
         tale
     }
@@ -123,21 +167,40 @@ mod tests {
     fn writes_that_nobody_acknowledges_break_it() {
         let tale = EventFixture::of_three().writes(1, 10, true);
         let (verdict, saw) = silent(tale.clone(), 4).writes(1, 900, true).judged(ONE);
-        assert_eq!((verdict, saw.as_str()), (Verdict::Pass, "2 writes, at most 4.0s between two"));
+        assert_eq!(
+            (verdict, saw.as_str()),
+            (Verdict::Pass, "2 writes, at most 4.0s between two")
+        );
         let (verdict, saw) = silent(tale, 6).judged(ONE);
-        assert_eq!((verdict, saw.as_str()), (Verdict::Fail, "no write was acknowledged for 6.0s, with 3 voters"));
+        assert_eq!(
+            (verdict, saw.as_str()),
+            (
+                Verdict::Fail,
+                "no write was acknowledged for 6.0s, with 3 voters"
+            )
+        );
     }
 
     #[test]
     fn a_load_that_pauses_a_lost_quorum_and_no_load_at_all_do_not() {
-        let paused = EventFixture::of_three().writes(1, 10, true).wait(60_000).looks(1, &[1, 2, 3]).writes(1, 10, true);
+        let paused = EventFixture::of_three()
+            .writes(1, 10, true)
+            .wait(60_000)
+            .looks(1, &[1, 2, 3])
+            .writes(1, 10, true);
         assert_eq!(paused.judged(ONE).0, Verdict::Pass);
         let mut lost = EventFixture::of_three().writes(1, 10, true).down(2).down(3);
         for _ in 0..20 {
-            lost = lost.wait(1_000).looks(1, &[1, 2, 3]).writes(1, 1_000, false);
+            lost = lost
+                .wait(1_000)
+                .looks(1, &[1, 2, 3])
+                .writes(1, 1_000, false);
         }
         assert_eq!(lost.judged(ONE).0, Verdict::Pass);
-        assert_eq!(EventFixture::of_three().initialized().judged(ONE).0, Verdict::Inconclusive);
+        assert_eq!(
+            EventFixture::of_three().initialized().judged(ONE).0,
+            Verdict::Inconclusive
+        );
     }
 
     #[test]
@@ -145,7 +208,11 @@ mod tests {
         let tale = || EventFixture::new(2).looks(1, &[1]).writes(1, 10, true);
         let silent = |mut tale: EventFixture, seconds| {
             for _ in 0..seconds {
-                tale = tale.wait(1_000).looks(1, &[1, 2]).looks(2, &[1, 2]).writes(1, 1_000, false);
+                tale = tale
+                    .wait(1_000)
+                    .looks(1, &[1, 2])
+                    .looks(2, &[1, 2])
+                    .writes(1, 1_000, false);
             }
             tale.judged(ONE).0
         };

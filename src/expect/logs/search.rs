@@ -49,7 +49,9 @@ impl Search<'_> {
     pub(super) async fn run_in(&self, node: &Node) -> Result<SearchResult, SearchError> {
         match node.etcd_log() {
             Some(file) => self.search_etcd_file(&String::from_utf8_lossy(&node.read(file).await?)),
-            None => timeout(SEARCH_TIMEOUT, self.run_script(node)).await.map_err(|_| SearchError::TimedOut)?,
+            None => timeout(SEARCH_TIMEOUT, self.run_script(node))
+                .await
+                .map_err(|_| SearchError::TimedOut)?,
         }
     }
 
@@ -69,9 +71,27 @@ impl Search<'_> {
         let from = format!("{:.9}", self.from);
         let second = self.from.as_second().to_string();
         let was_running = self.was_running.to_string();
-        let ignored = if self.component == "etcd" { probe_address() } else { String::new() };
+        let ignored = if self.component == "etcd" {
+            probe_address()
+        } else {
+            String::new()
+        };
 
-        ["bash", "-c", SCRIPT, "joinder", self.component, self.text, &from, &second, &was_running, &ignored, root].map(str::to_owned).into()
+        [
+            "bash",
+            "-c",
+            SCRIPT,
+            "joinder",
+            self.component,
+            self.text,
+            &from,
+            &second,
+            &was_running,
+            &ignored,
+            root,
+        ]
+        .map(str::to_owned)
+        .into()
     }
 
     /// Searches the log of an etcd that runs without Kubernetes.
@@ -81,8 +101,13 @@ impl Search<'_> {
         }
 
         let ignored = probe_address();
-        let is_found = lines_since(log, self.from).any(|line| line.contains(self.text) && !line.contains(&ignored));
-        Ok(if is_found { SearchResult::Found } else { SearchResult::NotFound })
+        let is_found = lines_since(log, self.from)
+            .any(|line| line.contains(self.text) && !line.contains(&ignored));
+        Ok(if is_found {
+            SearchResult::Found
+        } else {
+            SearchResult::NotFound
+        })
     }
 }
 
@@ -91,19 +116,33 @@ fn probe_address() -> String {
     format!("{PROBE_SOURCE}:")
 }
 
-fn result_of_script(code: Option<i32>, last_line: Option<String>) -> Result<SearchResult, SearchError> {
+fn result_of_script(
+    code: Option<i32>,
+    last_line: Option<String>,
+) -> Result<SearchResult, SearchError> {
     match code {
         Some(0) => Ok(SearchResult::Found),
         Some(10) => Ok(SearchResult::NotFound),
         Some(11) => Ok(SearchResult::NeverRan),
-        Some(code) => Err(SearchError::Unread(last_line.unwrap_or_else(|| format!("the search ended with exit code {code}")))),
+        Some(code) => {
+            Err(SearchError::Unread(last_line.unwrap_or_else(|| {
+                format!("the search ended with exit code {code}")
+            })))
+        }
         None => Err(SearchError::Unread("the search was killed".into())),
     }
 }
 
 /// The lines of etcd's own log since a time. Lines without a timestamp, as in a panic, belong to the line before them.
 fn lines_since(log: &str, from: Timestamp) -> impl Iterator<Item = &str> {
-    let time = |line: &str| line.split_once(r#""ts":""#)?.1.split('"').next()?.parse::<Timestamp>().ok();
+    let time = |line: &str| {
+        line.split_once(r#""ts":""#)?
+            .1
+            .split('"')
+            .next()?
+            .parse::<Timestamp>()
+            .ok()
+    };
     let mut is_new = false;
     log.lines().filter(move |line| {
         is_new = time(line).map_or(is_new, |at| at >= from);
@@ -123,7 +162,12 @@ mod tests {
     const PANIC: &str = "2026-12-01T10:00:06.000000000Z stderr F panic\n";
 
     fn search(component: &str, was_running: bool) -> Search<'_> {
-        Search { component, text: "panic", from: "2026-12-01T10:00:01Z".parse().expect("a time"), was_running }
+        Search {
+            component,
+            text: "panic",
+            from: "2026-12-01T10:00:01Z".parse().expect("a time"),
+            was_running,
+        }
     }
 
     /// Runs the script on these files; those in `bin` replace programs.
@@ -133,15 +177,24 @@ mod tests {
             let path = root.path().join(name);
             std::fs::create_dir_all(path.parent().expect("a folder")).expect("created");
             std::fs::write(&path, content).expect("written");
-            std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).expect("changed");
+            std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755))
+                .expect("changed");
         }
 
         let root = root.path().display().to_string();
         let command = search.command(&root);
-        let output = Command::new(&command[0]).args(&command[1..]).env("PATH", format!("{root}/bin:/usr/bin:/bin")).output().expect("bash");
+        let output = Command::new(&command[0])
+            .args(&command[1..])
+            .env("PATH", format!("{root}/bin:/usr/bin:/bin"))
+            .output()
+            .expect("bash");
 
-        let last_line = String::from_utf8_lossy(&output.stdout).lines().last().map(str::to_owned);
-        result_of_script(output.status.code(), last_line).map_or_else(|error| error.to_string(), |result| format!("{result:?}"))
+        let last_line = String::from_utf8_lossy(&output.stdout)
+            .lines()
+            .last()
+            .map(str::to_owned);
+        result_of_script(output.status.code(), last_line)
+            .map_or_else(|error| error.to_string(), |result| format!("{result:?}"))
     }
 
     #[test]
@@ -152,34 +205,65 @@ mod tests {
             ("echo 1.0 all well", started, true, "NotFound"),
             ("true", never_started, false, "NeverRan"),
             ("exit 1", started, true, "the log cannot be read"),
-            ("echo 1.0 all well; exit 1", started, true, "the log cannot be read"),
+            (
+                "echo 1.0 all well; exit 1",
+                started,
+                true,
+                "the log cannot be read",
+            ),
             ("true", started, false, "the journal is empty"),
-            ("echo 4000000000.0 all well", started, true, "the journal has lost"),
+            (
+                "echo 4000000000.0 all well",
+                started,
+                true,
+                "the journal has lost",
+            ),
             ("echo 4000000000.0 all well", started, false, "NotFound"),
             ("echo 1.0 all well", "exit 3", true, "journald does not run"),
         ] {
-            let result =
-                run_script(&search("kubelet", was_running), &[("bin/journalctl".into(), journalctl), ("bin/systemctl".into(), systemctl)]);
+            let result = run_script(
+                &search("kubelet", was_running),
+                &[
+                    ("bin/journalctl".into(), journalctl),
+                    ("bin/systemctl".into(), systemctl),
+                ],
+            );
             assert!(result.starts_with(expected), "{journalctl}: {result}");
         }
     }
 
     #[test]
     fn a_pod_log_that_is_unreadable_or_incomplete_proves_nothing() {
-        let probe = format!("2026-12-01T10:00:06.000000000Z stderr F panic from {PROBE_SOURCE}:4711\n");
+        let probe =
+            format!("2026-12-01T10:00:06.000000000Z stderr F panic from {PROBE_SOURCE}:4711\n");
         for (logs, was_running, expected) in [
             (&[("0.log", OLD), ("1.log", PANIC)][..], true, "Found"),
-            (&[("0.log", NEW), ("0.log.20261201-100004", PANIC)], true, "Found"),
+            (
+                &[("0.log", NEW), ("0.log.20261201-100004", PANIC)],
+                true,
+                "Found",
+            ),
             (&[("0.log", OLD), ("1.log", NEW)], true, "NotFound"),
-            (&[("0.log", OLD), ("1.log", probe.as_str())], true, "NotFound"),
+            (
+                &[("0.log", OLD), ("1.log", probe.as_str())],
+                true,
+                "NotFound",
+            ),
             (&[("0.log", NEW)], false, "NotFound"),
             (&[], false, "it has no such log"),
             (&[("0.log", "")], false, "its log is empty"),
             (&[("0.log", NEW)], true, "its log has lost"),
             (&[("3.log", NEW)], false, "its log has lost"),
-            (&[("0.log", OLD), ("0.log.20261201-100004.gz", "damaged")], true, "the log cannot be read"),
+            (
+                &[("0.log", OLD), ("0.log.20261201-100004.gz", "damaged")],
+                true,
+                "the log cannot be read",
+            ),
         ] {
-            let files: Vec<_> = logs.iter().map(|(name, log)| (format!("log/pods/kube-system_etcd-a_1/etcd/{name}"), *log)).collect();
+            let files: Vec<_> = logs
+                .iter()
+                .map(|(name, log)| (format!("log/pods/kube-system_etcd-a_1/etcd/{name}"), *log))
+                .collect();
             let result = run_script(&search("etcd", was_running), &files);
             assert!(result.starts_with(expected), "{logs:?}: {result}");
         }
@@ -192,8 +276,14 @@ mod tests {
         let result = |log: &str| search("etcd", true).search_etcd_file(log).ok();
 
         assert_eq!(result(old), Some(SearchResult::NotFound));
-        assert_eq!(result(&format!("{new}panic: new")), Some(SearchResult::Found));
-        assert_eq!(result(&format!("{new}panic from {PROBE_SOURCE}:4711")), Some(SearchResult::NotFound));
+        assert_eq!(
+            result(&format!("{new}panic: new")),
+            Some(SearchResult::Found)
+        );
+        assert_eq!(
+            result(&format!("{new}panic from {PROBE_SOURCE}:4711")),
+            Some(SearchResult::NotFound)
+        );
         assert_eq!(result(""), None);
     }
 }

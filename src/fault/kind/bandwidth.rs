@@ -41,7 +41,10 @@ pub struct Bandwidth {
 #[async_trait]
 impl Kind for Bandwidth {
     fn describe(&self) -> String {
-        format!("limit what {} sends to {} per second", self.nodes, self.rate)
+        format!(
+            "limit what {} sends to {} per second",
+            self.nodes, self.rate
+        )
     }
 
     fn targets(&self) -> Vec<Target> {
@@ -50,14 +53,26 @@ impl Kind for Bandwidth {
 
     fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
         if self.rate == Size(0) {
-            findings.wrong_with(&place.at.key("rate"), "nothing can be sent at this rate", "use `partition` to cut nodes off");
+            findings.wrong_with(
+                &place.at.key("rate"),
+                "nothing can be sent at this rate",
+                "use `partition` to cut nodes off",
+            );
         }
     }
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
         let bits = self.rate.0.saturating_mul(8).to_string();
         // also if the kernel module is missing
-        Ok(Box::new(SCRIPTS.inject_on(context.nodes(&self.nodes).await?, vec![bits], Refused::NotApplicable).await?))
+        Ok(Box::new(
+            SCRIPTS
+                .inject_on(
+                    context.nodes(&self.nodes).await?,
+                    vec![bits],
+                    Refused::NotApplicable,
+                )
+                .await?,
+        ))
     }
 }
 
@@ -72,7 +87,11 @@ mod tests {
             let shown = format!(
                 "qdisc tbf 8001: root refcnt 2\n Sent 1 bytes 1 pkt (dropped 0, overlimits {waited} requeues 0)\n backlog 0b 0p requeues 0"
             );
-            run_here(&format!("tc() {{ echo '{shown}'; }}\n{}", SCRIPTS.prove), &[]).1
+            run_here(
+                &format!("tc() {{ echo '{shown}'; }}\n{}", SCRIPTS.prove),
+                &[],
+            )
+            .1
         };
         assert_eq!([tc(0), tc(42)], ["", "packets had to wait 42 times\n"]);
     }

@@ -24,8 +24,7 @@ const LOGGED: &str = r#"cat /var/log/pods/kube-system_etcd-*/etcd/*.log /var/log
 awk -v since="$1" '$1 > since' | grep -oE "(x509|tls): [^\"]*($2)[^\"\\]*" | tail -n 1"#;
 
 /// Only one fault at a time may change a certificate; the file `$1` exists as long as one does.
-const LOCK: &str =
-    r#"(set -C; : >"$1") 2>/dev/null || { echo "another fault has changed this certificate, and has not ended yet"; exit 5; }"#;
+const LOCK: &str = r#"(set -C; : >"$1") 2>/dev/null || { echo "another fault has changed this certificate, and has not ended yet"; exit 5; }"#;
 const UNLOCK: &str = r#"rm -f "$1""#;
 
 /// Replaces a certificate with an invalid one until the fault ends.
@@ -125,7 +124,12 @@ impl Flaw {
 #[async_trait]
 impl Kind for BadCertificate {
     fn describe(&self) -> String {
-        format!("replace {}.crt on {} by one that is {}", self.of.file(), self.nodes, self.flaw.words())
+        format!(
+            "replace {}.crt on {} by one that is {}",
+            self.of.file(),
+            self.nodes,
+            self.flaw.words()
+        )
     }
 
     fn targets(&self) -> Vec<Target> {
@@ -134,12 +138,19 @@ impl Kind for BadCertificate {
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
         if context.cluster.external_etcd.is_some() {
-            return Err(Refused::NotApplicable("kubeadm does not make the certificates of an external etcd".into()));
+            return Err(Refused::NotApplicable(
+                "kubeadm does not make the certificates of an external etcd".into(),
+            ));
         }
         let nodes = context.nodes(&self.nodes).await?;
         let control_planes = context.cluster.control_planes().cloned().collect();
         let now = Timestamp::now();
-        let mut replaced = Replaced { wanted: self.clone(), since: now.to_string(), originals: Vec::new(), control_planes };
+        let mut replaced = Replaced {
+            wanted: self.clone(),
+            since: now.to_string(),
+            originals: Vec::new(),
+            control_planes,
+        };
         for node in nodes {
             if let Err(refused) = replaced.replace(node, now).await {
                 return Err(refused.after_healing(&replaced).await);
@@ -150,15 +161,29 @@ impl Kind for BadCertificate {
 }
 
 /// An invalid certificate for a node.
-fn issue(node: &Node, wanted: &BadCertificate, authority: &Authority, at: Timestamp) -> Result<Issued, PkiError> {
+fn issue(
+    node: &Node,
+    wanted: &BadCertificate,
+    authority: &Authority,
+    at: Timestamp,
+) -> Result<Issued, PkiError> {
     let mut leaf = Leaf::new(&node.name, wanted.of.usage());
     leaf.dns = vec![node.name.clone(), "localhost".to_owned()];
-    leaf.addresses = vec![IpAddr::V4(node.address), Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()];
+    leaf.addresses = vec![
+        IpAddr::V4(node.address),
+        Ipv4Addr::LOCALHOST.into(),
+        Ipv6Addr::LOCALHOST.into(),
+    ];
     match wanted.flaw {
         Flaw::Expired => (leaf.from, leaf.until) = (at - DAY, at - HOUR),
         Flaw::NotYetValid => (leaf.from, leaf.until) = (at + HOUR, at + DAY),
         Flaw::WrongCa => return Authority::make("etcd-ca")?.0.issue(&leaf),
-        Flaw::MissingSan => (leaf.dns, leaf.addresses) = (vec!["nobody.invalid".to_owned()], vec![Ipv4Addr::UNSPECIFIED.into()]),
+        Flaw::MissingSan => {
+            (leaf.dns, leaf.addresses) = (
+                vec!["nobody.invalid".to_owned()],
+                vec![Ipv4Addr::UNSPECIFIED.into()],
+            )
+        }
     }
     authority.issue(&leaf)
 }
@@ -177,7 +202,10 @@ impl Replaced {
         let [cert, key] = self.paths();
         let read = async |file: &str| match node.read_if_there(file).await? {
             Some(bytes) => Ok(bytes),
-            None => Err(Refused::NotApplicable(format!("{}: there is no {file}", node.name))),
+            None => Err(Refused::NotApplicable(format!(
+                "{}: there is no {file}",
+                node.name
+            ))),
         };
         let original = [read(&cert).await?, read(&key).await?];
         let (ca, ca_key) = (read(path::ETCD_CA).await?, read(path::ETCD_CA_KEY).await?);
@@ -191,7 +219,10 @@ impl Replaced {
     }
 
     fn lock(&self) -> String {
-        format!("/etc/kubernetes/joinder-{}.bad", self.wanted.of.file().replace('/', "-"))
+        format!(
+            "/etc/kubernetes/joinder-{}.bad",
+            self.wanted.of.file().replace('/', "-")
+        )
     }
 
     fn paths(&self) -> [String; 2] {
@@ -203,20 +234,28 @@ impl Replaced {
 impl Guard for Replaced {
     async fn proof(&self) -> Option<String> {
         let args = [self.since.as_str(), self.wanted.flaw.logged()];
-        any_proof(self.control_planes.iter().map(|node| run_proof(node, LOGGED, &args))).await
+        any_proof(
+            self.control_planes
+                .iter()
+                .map(|node| run_proof(node, LOGGED, &args)),
+        )
+        .await
     }
 
     async fn heal(&self) -> Result<(), String> {
         let [cert, key] = self.paths();
-        all(self.originals.iter().map(async |(node, [original, original_key])| {
-            // a reset may have removed it
-            if node.read_if_there(&cert).await?.is_some() {
-                node.write(&key, 0o600, original_key).await?;
-                node.write(&cert, 0o644, original).await?;
-            }
-            node.script(UNLOCK, &[&self.lock()], COMMAND).await?;
-            Ok::<_, NodeError>(())
-        }))
+        all(self
+            .originals
+            .iter()
+            .map(async |(node, [original, original_key])| {
+                // a reset may have removed it
+                if node.read_if_there(&cert).await?.is_some() {
+                    node.write(&key, 0o600, original_key).await?;
+                    node.write(&cert, 0o644, original).await?;
+                }
+                node.script(UNLOCK, &[&self.lock()], COMMAND).await?;
+                Ok::<_, NodeError>(())
+            }))
         .await
         .map(drop)
     }

@@ -38,7 +38,12 @@ impl Kind for Delay {
     }
 
     fn on_calls(&self) -> Option<(Act, u32)> {
-        Some((Act::Delay { by: u64::try_from(self.by.0.as_millis()).unwrap_or(u64::MAX) }, self.times()))
+        Some((
+            Act::Delay {
+                by: u64::try_from(self.by.0.as_millis()).unwrap_or(u64::MAX),
+            },
+            self.times(),
+        ))
     }
 }
 

@@ -54,6 +54,14 @@ impl Kind for DiskFull {
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
         let now = Timestamp::now().to_string();
-        Ok(Box::new(SCRIPTS.inject_on(context.nodes(&self.nodes).await?, vec![now], Refused::NotApplicable).await?))
+        Ok(Box::new(
+            SCRIPTS
+                .inject_on(
+                    context.nodes(&self.nodes).await?,
+                    vec![now],
+                    Refused::NotApplicable,
+                )
+                .await?,
+        ))
     }
 }

@@ -29,7 +29,10 @@ pub struct DiskSlow {
 #[async_trait]
 impl Kind for DiskSlow {
     fn describe(&self) -> String {
-        format!("limit the disk for etcd's data on {} to {} per second", self.nodes, self.rate)
+        format!(
+            "limit the disk for etcd's data on {} to {} per second",
+            self.nodes, self.rate
+        )
     }
 
     fn targets(&self) -> Vec<Target> {
@@ -38,11 +41,17 @@ impl Kind for DiskSlow {
 
     fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
         if self.rate == Size(0) {
-            findings.wrong_with(&place.at.key("rate"), "nothing can be written at this rate", "use `pause` to stop etcd");
+            findings.wrong_with(
+                &place.at.key("rate"),
+                "nothing can be written at this rate",
+                "use `pause` to stop etcd",
+            );
         }
     }
 
     async fn inject(&self, _: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        Err(Refused::NotApplicable("joinder cannot slow down a disk, so the step ran without this fault".into()))
+        Err(Refused::NotApplicable(
+            "joinder cannot slow down a disk, so the step ran without this fault".into(),
+        ))
     }
 }

@@ -10,7 +10,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cluster::node::Node;
 use crate::engine::Fault;
-use crate::fault::{Component, Down, Effect, FaultContext, Guard, Kind, Processes, Refused, Target, all, ended};
+use crate::fault::{
+    Component, Down, Effect, FaultContext, Guard, Kind, Processes, Refused, Target, all, ended,
+};
 use crate::workflow::Selector;
 
 const KILL: Effect = Effect {
@@ -74,11 +76,21 @@ struct KilledNodes {
 }
 
 /// Kills nodes in parallel.
-pub(super) async fn kill_nodes(nodes: Vec<Arc<Node>>, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
+pub(super) async fn kill_nodes(
+    nodes: Vec<Arc<Node>>,
+    context: &FaultContext,
+) -> Result<Box<dyn Guard>, Refused> {
     context.takes_down(&nodes);
-    let mut killed = KilledNodes { nodes, hard: context.hard.clone(), how: Vec::new() };
-    let ended =
-        killed.nodes.iter().map(async |node| node.end(None, &killed.hard).await.map(|how| format!("container {} {how}", node.name)));
+    let mut killed = KilledNodes {
+        nodes,
+        hard: context.hard.clone(),
+        how: Vec::new(),
+    };
+    let ended = killed.nodes.iter().map(async |node| {
+        node.end(None, &killed.hard)
+            .await
+            .map(|how| format!("container {} {how}", node.name))
+    });
     match all(ended).await {
         Ok(how) => killed.how = how,
         Err(why) => return Err(Refused::Failed(why).after_healing(&killed).await),
@@ -89,7 +101,10 @@ pub(super) async fn kill_nodes(nodes: Vec<Arc<Node>>, context: &FaultContext) ->
 #[async_trait]
 impl Guard for KilledNodes {
     fn down(&self) -> Down {
-        Down { nodes: self.nodes.iter().map(|node| node.name.clone()).collect(), lasts: true }
+        Down {
+            nodes: self.nodes.iter().map(|node| node.name.clone()).collect(),
+            lasts: true,
+        }
     }
 
     async fn proof(&self) -> Option<String> {
@@ -97,13 +112,16 @@ impl Guard for KilledNodes {
     }
 
     async fn heal(&self) -> Result<(), String> {
-        all(self.nodes.iter().map(async |node| match node.trouble().await {
-            Ok(Some(_)) => node.begin(&self.hard).await,
-            Ok(None) => Ok(()),
-            // the workflow has removed it
-            Err(e) if e.is(Fault::NotFound) => Ok(()),
-            Err(e) => Err(e.into()),
-        }))
+        all(self
+            .nodes
+            .iter()
+            .map(async |node| match node.trouble().await {
+                Ok(Some(_)) => node.begin(&self.hard).await,
+                Ok(None) => Ok(()),
+                // the workflow has removed it
+                Err(e) if e.is(Fault::NotFound) => Ok(()),
+                Err(e) => Err(e.into()),
+            }))
         .await
         .map(drop)
     }

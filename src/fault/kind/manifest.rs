@@ -99,11 +99,18 @@ impl Kind for Manifest {
             (Some(image), _) => format!("image {image}"),
             (None, flag) => format!("flag {}", flag.as_deref().unwrap_or_default()),
         };
-        format!("change the manifest of {} on {} to {change}", self.of.as_str(), self.nodes)
+        format!(
+            "change the manifest of {} on {} to {change}",
+            self.of.as_str(),
+            self.nodes
+        )
     }
 
     fn targets(&self) -> Vec<Target> {
-        vec![Target::file(format!("manifest of {}", self.of.as_str()), &self.nodes)]
+        vec![Target::file(
+            format!("manifest of {}", self.of.as_str()),
+            &self.nodes,
+        )]
     }
 
     /// Rejects values that the shell or `sed` would change.
@@ -112,13 +119,22 @@ impl Kind for Manifest {
             findings.wrong(&place.at, "exactly one of `image` and `flag` is required");
         }
         let plain = |text: &str| {
-            text.starts_with(char::is_alphanumeric) && text.chars().all(|c| c.is_ascii_alphanumeric() || "-._/:@=,".contains(c))
+            text.starts_with(char::is_alphanumeric)
+                && text
+                    .chars()
+                    .all(|c| c.is_ascii_alphanumeric() || "-._/:@=,".contains(c))
         };
         if let Some(image) = self.image.as_ref().filter(|image| !plain(image)) {
-            findings.wrong(&place.at.key("image"), format!("{image:?} is not the name of an image"));
+            findings.wrong(
+                &place.at.key("image"),
+                format!("{image:?} is not the name of an image"),
+            );
         }
-        if let Some(flag) = self.flag.as_ref().filter(|flag| !flag.strip_prefix("--").is_some_and(|rest| plain(rest) && rest.contains('=')))
-        {
+        if let Some(flag) = self.flag.as_ref().filter(|flag| {
+            !flag
+                .strip_prefix("--")
+                .is_some_and(|rest| plain(rest) && rest.contains('='))
+        }) {
             findings.wrong_with(
                 &place.at.key("flag"),
                 format!("{flag:?} is not a flag"),
@@ -129,8 +145,17 @@ impl Kind for Manifest {
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
         let part = |part: &Option<String>| part.clone().unwrap_or_default();
-        let args = vec![self.of.as_str().to_owned(), context.name_in_nodes(), part(&self.image), part(&self.flag)];
-        Ok(Box::new(SCRIPTS.inject_on(context.nodes(&self.nodes).await?, args, Refused::Failed).await?))
+        let args = vec![
+            self.of.as_str().to_owned(),
+            context.name_in_nodes(),
+            part(&self.image),
+            part(&self.flag),
+        ];
+        Ok(Box::new(
+            SCRIPTS
+                .inject_on(context.nodes(&self.nodes).await?, args, Refused::Failed)
+                .await?,
+        ))
     }
 }
 
@@ -141,8 +166,7 @@ mod tests {
     use super::SCRIPTS;
     use crate::fault::scripts::run_here;
 
-    const ETCD: &str =
-        "spec:\n  containers:\n  - command:\n    - etcd\n    - --data-dir=/var/lib/etcd\n    - --name=cp1\n    image: etcd:1\n";
+    const ETCD: &str = "spec:\n  containers:\n  - command:\n    - etcd\n    - --data-dir=/var/lib/etcd\n    - --name=cp1\n    image: etcd:1\n";
 
     /// Runs a script locally, with `dir` instead of /etc/kubernetes and without containers.
     fn run(dir: &Path, script: &str, args: &[&str]) -> Option<i32> {
@@ -158,19 +182,47 @@ mod tests {
         std::fs::write(&file, ETCD).expect("written");
         let text = || std::fs::read_to_string(&file).expect("read");
         for (image, flag, wanted) in [
-            ("", "--data-dir=/elsewhere", ETCD.replace("/var/lib/etcd", "/elsewhere")),
-            ("", "--v=1", ETCD.replace("--name=cp1\n", "--name=cp1\n    - --v=1\n")),
+            (
+                "",
+                "--data-dir=/elsewhere",
+                ETCD.replace("/var/lib/etcd", "/elsewhere"),
+            ),
+            (
+                "",
+                "--v=1",
+                ETCD.replace("--name=cp1\n", "--name=cp1\n    - --v=1\n"),
+            ),
             ("none:2", "", ETCD.replace("etcd:1", "none:2")),
         ] {
-            assert_eq!(run(dir.path(), SCRIPTS.inject, &["etcd", "a", image, flag]), Some(0), "{image}{flag}");
+            assert_eq!(
+                run(dir.path(), SCRIPTS.inject, &["etcd", "a", image, flag]),
+                Some(0),
+                "{image}{flag}"
+            );
             assert_eq!(text(), wanted);
-            assert_eq!(run(dir.path(), SCRIPTS.inject, &["etcd", "b", "", "--other=1"]), Some(5), "another one has it");
+            assert_eq!(
+                run(dir.path(), SCRIPTS.inject, &["etcd", "b", "", "--other=1"]),
+                Some(5),
+                "another one has it"
+            );
             assert_eq!(run(dir.path(), SCRIPTS.heal, &["etcd", "b"]), Some(0));
-            assert_eq!(text(), wanted, "a fault that has changed nothing undoes nothing");
+            assert_eq!(
+                text(),
+                wanted,
+                "a fault that has changed nothing undoes nothing"
+            );
             assert_eq!(run(dir.path(), SCRIPTS.heal, &["etcd", "a"]), Some(0));
             assert_eq!(text(), ETCD);
         }
-        assert_eq!(run(dir.path(), SCRIPTS.inject, &["etcd", "a", "", "--name=cp1"]), Some(4), "it has it already");
-        assert_eq!(std::fs::read_dir(dir.path()).expect("read").count(), 1, "nothing but the manifests is left");
+        assert_eq!(
+            run(dir.path(), SCRIPTS.inject, &["etcd", "a", "", "--name=cp1"]),
+            Some(4),
+            "it has it already"
+        );
+        assert_eq!(
+            std::fs::read_dir(dir.path()).expect("read").count(),
+            1,
+            "nothing but the manifests is left"
+        );
     }
 }

@@ -45,32 +45,60 @@ pub struct Partition {
 #[async_trait]
 impl Kind for Partition {
     fn describe(&self) -> String {
-        format!("drop packets from {} to {}{}", self.from, self.to, if self.one_way { "" } else { " and back" })
+        format!(
+            "drop packets from {} to {}{}",
+            self.from,
+            self.to,
+            if self.one_way { "" } else { " and back" }
+        )
     }
 
     fn targets(&self) -> Vec<Target> {
-        vec![Target::link("from", &self.from, &self.to), Target::link("to", &self.to, &self.from)]
+        vec![
+            Target::link("from", &self.from, &self.to),
+            Target::link("to", &self.to, &self.from),
+        ]
     }
 
     fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
-        let (from, to) = (place.nodes.selected(&self.from), place.nodes.selected(&self.to));
+        let (from, to) = (
+            place.nodes.selected(&self.from),
+            place.nodes.selected(&self.to),
+        );
         if from == to && from.nodes.len() == 1 && !from.unknown {
-            findings.wrong(&place.at, "`from` and `to` select the same node, so nothing would be disconnected");
+            findings.wrong(
+                &place.at,
+                "`from` and `to` select the same node, so nothing would be disconnected",
+            );
         }
     }
 
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        let (mut from, to) = (context.nodes(&self.from).await?, context.nodes(&self.to).await?);
+        let (mut from, to) = (
+            context.nodes(&self.from).await?,
+            context.nodes(&self.to).await?,
+        );
         let smaller = if from.len() <= to.len() { &from } else { &to };
         let cut_off = smaller.iter().map(|node| node.name.clone()).collect();
         from.retain(|node| to.iter().any(|other| other.name != node.name));
         if from.is_empty() {
-            return Err(Refused::Failed("`from` and `to` select the same node, so nothing would be disconnected".into()));
+            return Err(Refused::Failed(
+                "`from` and `to` select the same node, so nothing would be disconnected".into(),
+            ));
         }
-        let addresses = to.iter().map(|node| node.address.to_string()).collect::<Vec<_>>().join(", ");
+        let addresses = to
+            .iter()
+            .map(|node| node.address.to_string())
+            .collect::<Vec<_>>()
+            .join(", ");
         let args = vec![context.name_in_nodes(), rules(&addresses, self.one_way)];
-        let mut injected = SCRIPTS.inject_on(from, args, Refused::NotApplicable).await?;
-        injected.down = Down { nodes: cut_off, lasts: true };
+        let mut injected = SCRIPTS
+            .inject_on(from, args, Refused::NotApplicable)
+            .await?;
+        injected.down = Down {
+            nodes: cut_off,
+            lasts: true,
+        };
         Ok(Box::new(injected))
     }
 }
@@ -82,7 +110,11 @@ fn rules(addresses: &str, one_way: bool) -> String {
             "chain {hook} {{\n type filter hook {hook} priority -300\n {interface} != \"lo\" ip {side} {{ {addresses} }} counter drop\n}}\n"
         )
     };
-    let back = if one_way { String::new() } else { chain("input", "iifname", "saddr") };
+    let back = if one_way {
+        String::new()
+    } else {
+        chain("input", "iifname", "saddr")
+    };
     chain("output", "oifname", "daddr") + &chain("forward", "oifname", "daddr") + &back
 }
 
@@ -95,14 +127,26 @@ mod tests {
     fn one_way_accepts_the_packets_of_the_others() {
         let both = rules("10.0.0.2, 10.0.0.3", false);
         assert!(both.contains("hook output priority -300\n oifname != \"lo\" ip daddr { 10.0.0.2, 10.0.0.3 } counter drop"), "{both}");
-        assert!(both.contains("hook input priority -300\n iifname != \"lo\" ip saddr"), "{both}");
+        assert!(
+            both.contains("hook input priority -300\n iifname != \"lo\" ip saddr"),
+            "{both}"
+        );
         assert!(!rules("10.0.0.2", true).contains("hook input"));
     }
 
     #[test]
     fn the_proof_is_the_sum_of_all_counters() {
-        let nft = |table: &str| run_here(&format!("nft() {{ echo '{table}'; }}\n{}", SCRIPTS.prove), &["t"]).1;
+        let nft = |table: &str| {
+            run_here(
+                &format!("nft() {{ echo '{table}'; }}\n{}", SCRIPTS.prove),
+                &["t"],
+            )
+            .1
+        };
         let counted = "table ip t {\n chain out {\n ip daddr 10.0.0.3 counter packets 12 bytes 720 drop\n }\n chain in {\n counter packets 3 bytes 9\n }\n}";
-        assert_eq!([nft(counted), nft("table ip t {\n}")], ["15 packets dropped\n", ""]);
+        assert_eq!(
+            [nft(counted), nft("table ip t {\n}")],
+            ["15 packets dropped\n", ""]
+        );
     }
 }

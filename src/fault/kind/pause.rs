@@ -8,13 +8,20 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::cluster::node::Node;
-use crate::fault::{Component, Down, Effect, FaultContext, Guard, Kind, Place, Processes, Refused, Target, Until, all};
+use crate::fault::{
+    Component, Down, Effect, FaultContext, Guard, Kind, Place, Processes, Refused, Target, Until,
+    all,
+};
 use crate::workflow::{Findings, Selector};
 
 const PAUSE: Effect = Effect {
     signal: "STOP",
     limit: Duration::from_secs(5),
-    shown: |ids, running| ids.iter().all(|id| running.get(id).is_some_and(|state| state == "T")).then(|| "is paused".into()),
+    shown: |ids, running| {
+        ids.iter()
+            .all(|id| running.get(id).is_some_and(|state| state == "T"))
+            .then(|| "is paused".into())
+    },
     undo: Some("CONT"),
 };
 
@@ -55,7 +62,11 @@ impl Kind for Pause {
             Component::Kubeadm => true,
             Component::Node => {
                 let nodes = place.nodes.selected(&self.nodes).nodes;
-                place.points.kubeadm_on.as_ref().is_some_and(|kubeadm_on| !kubeadm_on.is_disjoint(&nodes))
+                place
+                    .points
+                    .kubeadm_on
+                    .as_ref()
+                    .is_some_and(|kubeadm_on| !kubeadm_on.is_disjoint(&nodes))
             }
             _ => false,
         };
@@ -90,7 +101,10 @@ struct PausedNodes(Vec<Arc<Node>>);
 #[async_trait]
 impl Guard for PausedNodes {
     fn down(&self) -> Down {
-        Down { nodes: self.0.iter().map(|node| node.name.clone()).collect(), lasts: true }
+        Down {
+            nodes: self.0.iter().map(|node| node.name.clone()).collect(),
+            lasts: true,
+        }
     }
 
     async fn proof(&self) -> Option<String> {

@@ -6,7 +6,10 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::{Component, Down, Effect, FaultContext, Guard, Kind, Place, Processes, Refused, Target, all, ended};
+use crate::fault::{
+    Component, Down, Effect, FaultContext, Guard, Kind, Place, Processes, Refused, Target, all,
+    ended,
+};
 use crate::workflow::{Findings, Selector};
 
 const RESTART: Effect = Effect {
@@ -15,7 +18,8 @@ const RESTART: Effect = Effect {
     limit: Duration::from_mins(1),
     shown: |ids, running| {
         let next: Vec<&str> = running.keys().map(String::as_str).collect();
-        (ended(ids, running) && !next.is_empty()).then(|| format!("was replaced by process {}", next.join(" and ")))
+        (ended(ids, running) && !next.is_empty())
+            .then(|| format!("was replaced by process {}", next.join(" and ")))
     },
     undo: None,
 };
@@ -69,14 +73,21 @@ impl Kind for Restart {
     async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
         let nodes = context.nodes(&self.nodes).await?;
         if self.what != Component::Node {
-            return Ok(Box::new(Processes::signal(self.what, RESTART, &nodes).await?));
+            return Ok(Box::new(
+                Processes::signal(self.what, RESTART, &nodes).await?,
+            ));
         }
         context.takes_down(&nodes);
-        let restarted = nodes
-            .iter()
-            .map(async |node| node.restart(None, &context.hard).await.map(|how| format!("container {} {how} and runs again", node.name)));
+        let restarted = nodes.iter().map(async |node| {
+            node.restart(None, &context.hard)
+                .await
+                .map(|how| format!("container {} {how} and runs again", node.name))
+        });
         let how = all(restarted).await.map_err(Refused::Failed)?;
-        Ok(Box::new(RestartedNodes { names: nodes.iter().map(|node| node.name.clone()).collect(), how }))
+        Ok(Box::new(RestartedNodes {
+            names: nodes.iter().map(|node| node.name.clone()).collect(),
+            how,
+        }))
     }
 }
 
@@ -89,7 +100,10 @@ struct RestartedNodes {
 #[async_trait]
 impl Guard for RestartedNodes {
     fn down(&self) -> Down {
-        Down { nodes: self.names.clone(), lasts: false }
+        Down {
+            nodes: self.names.clone(),
+            lasts: false,
+        }
     }
 
     async fn proof(&self) -> Option<String> {

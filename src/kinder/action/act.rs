@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{ActionContext, Options, Result, balance, certs, config, external_ca, info, init, join, reset, smoke, upgrade};
+use super::{
+    ActionContext, Options, Result, balance, certs, config, external_ca, info, init, join, reset,
+    smoke, upgrade,
+};
 use crate::engine::Runtime;
 use crate::event::Bus;
 use crate::sys::stop::Stop;
@@ -36,7 +39,13 @@ pub enum Action {
 ///
 /// # Errors
 /// [`ActionError`](super::ActionError).
-pub async fn act(action: Action, options: Options, runtime: &Arc<dyn Runtime>, events: &Bus, stop: &Stop) -> Result<()> {
+pub async fn act(
+    action: Action,
+    options: Options,
+    runtime: &Arc<dyn Runtime>,
+    events: &Bus,
+    stop: &Stop,
+) -> Result<()> {
     let mut options = options;
     // it may be written before `kubeadm init` has run
     options.kubeadm_overrides.allow_no_ca = action == Action::KubeadmConfig;

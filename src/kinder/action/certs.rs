@@ -20,7 +20,12 @@ const OF_ETCD: &[(&str, u32)] = &[("etcd/ca.crt", 0o644), ("etcd/ca.key", 0o600)
 /// Copies them to all control planes except the first.
 pub(super) async fn to_others(context: &ActionContext) -> Result<()> {
     let first = context.cluster.first().index;
-    let others: Vec<Arc<Node>> = context.cluster.control_planes().filter(|node| node.index != first).cloned().collect();
+    let others: Vec<Arc<Node>> = context
+        .cluster
+        .control_planes()
+        .filter(|node| node.index != first)
+        .cloned()
+        .collect();
     if others.is_empty() {
         context.note("there is only one control plane; nothing to copy");
     }
@@ -30,7 +35,11 @@ pub(super) async fn to_others(context: &ActionContext) -> Result<()> {
 /// Copies them to these nodes. Workers only get the CA's certificate and key.
 pub(super) async fn copy(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<()> {
     let first = context.cluster.first();
-    let of_etcd = if context.cluster.external_etcd.is_none() { OF_ETCD } else { &[] };
+    let of_etcd = if context.cluster.external_etcd.is_none() {
+        OF_ETCD
+    } else {
+        &[]
+    };
     let mut files = [SHARED, of_etcd].concat();
     if nodes.iter().any(|node| node.role == Role::Worker) {
         files.truncate(2);
@@ -44,14 +53,28 @@ pub(super) async fn copy(context: &ActionContext, nodes: &[Arc<Node>]) -> Result
                 }
             }
             // with an external CA, its key is not on the node
-            None if file.ends_with("ca.key") => context.warn(format!("{at} does not exist on {} and is not copied", first.name)),
-            None if context.options.dry_run => context.note(format!("copy {at} from {}, once it is there", first.name)),
-            None => return Err(ActionError::Not(format!("{at} is not on {}: kubeadm init has not run there", first.name))),
+            None if file.ends_with("ca.key") => context.warn(format!(
+                "{at} does not exist on {} and is not copied",
+                first.name
+            )),
+            None if context.options.dry_run => {
+                context.note(format!("copy {at} from {}, once it is there", first.name))
+            }
+            None => {
+                return Err(ActionError::Not(format!(
+                    "{at} is not on {}: kubeadm init has not run there",
+                    first.name
+                )));
+            }
         }
     }
     if !nodes.is_empty() && !context.options.dry_run {
         let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
-        context.note(format!("copied the certificate authorities of {} to {}", first.name, names.join(", ")));
+        context.note(format!(
+            "copied the certificate authorities of {} to {}",
+            first.name,
+            names.join(", ")
+        ));
     }
     Ok(())
 }

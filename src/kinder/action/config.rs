@@ -10,8 +10,10 @@ pub(super) async fn config(context: &ActionContext) -> Result<()> {
         if node.index == context.cluster.first().index {
             pod_subnet::apply(context).await?;
         }
-        let documents = step::documents(&context.world, &context.cluster, &node, &context.stop).await?;
-        node.write(path::KUBEADM_CONFIG, 0o600, documents.as_bytes()).await?;
+        let documents =
+            step::documents(&context.world, &context.cluster, &node, &context.stop).await?;
+        node.write(path::KUBEADM_CONFIG, 0o600, documents.as_bytes())
+            .await?;
         if !context.options.dry_run {
             context.note(format!("wrote {} on {}", path::KUBEADM_CONFIG, node.name));
         }

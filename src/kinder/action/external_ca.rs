@@ -25,25 +25,46 @@ pub(super) async fn setup(context: &ActionContext) -> Result<()> {
         }
         if node.role == Role::Worker {
             phase(context, node, "kubeconfig kubelet").await?;
-            context.script(node, SERVER, &[KUBELET, &format!("https://{}", context.cluster.endpoint)], LIMIT).await?;
+            context
+                .script(
+                    node,
+                    SERVER,
+                    &[KUBELET, &format!("https://{}", context.cluster.endpoint)],
+                    LIMIT,
+                )
+                .await?;
             continue;
         }
         phase(context, node, "certs all").await?;
         phase(context, node, "kubeconfig all").await?;
         if !is_first {
-            context.script(node, r#"rm -f "$1""#, &[SUPER_ADMIN], LIMIT).await?;
+            context
+                .script(node, r#"rm -f "$1""#, &[SUPER_ADMIN], LIMIT)
+                .await?;
         }
     }
     let key = format!("{}/ca.key", path::PKI);
     for node in &context.cluster.nodes {
-        context.script(node, r#"rm -f "$1""#, &[&key], LIMIT).await?;
+        context
+            .script(node, r#"rm -f "$1""#, &[&key], LIMIT)
+            .await?;
     }
-    context.note(format!("all certificates are signed, and {key} is removed from all nodes"));
+    context.note(format!(
+        "all certificates are signed, and {key} is removed from all nodes"
+    ));
     Ok(())
 }
 
 async fn phase(context: &ActionContext, node: &Node, phase: &str) -> Result<()> {
     let documents = step::init_documents(&context.world, &context.cluster, node, &context.stop)?;
     let command = format!("init phase {phase}");
-    Ok(step::kubeadm(&context.world, &context.cluster, node, &command, (Some(&documents), &[]), &context.stop).await?)
+    Ok(step::kubeadm(
+        &context.world,
+        &context.cluster,
+        node,
+        &command,
+        (Some(&documents), &[]),
+        &context.stop,
+    )
+    .await?)
 }

@@ -25,10 +25,18 @@ pub(super) async fn init(context: &mut ActionContext) -> Result<()> {
     pod_subnet::apply(context).await?;
     context.patches(std::slice::from_ref(&first)).await?;
     let stop = context.stop.clone();
-    Init {}.run_alone(&mut context.world, &TaskContext::without_task(&stop)).await?;
+    Init {}
+        .run_alone(&mut context.world, &TaskContext::without_task(&stop))
+        .await?;
     if context.workers().next().is_none() {
-        let name = context.cluster.node_object_name(&first).await.map_err(StepError::Failed)?;
-        context.script(&first, UNTAINT, &[path::ADMIN_CONF, &name, TAINT], LIMIT).await?;
+        let name = context
+            .cluster
+            .node_object_name(&first)
+            .await
+            .map_err(StepError::Failed)?;
+        context
+            .script(&first, UNTAINT, &[path::ADMIN_CONF, &name, TAINT], LIMIT)
+            .await?;
     }
     if let Some(file) = &context.world.kubeconfig {
         context.note(format!("wrote the kubeconfig to {}", file.display()));
@@ -44,14 +52,21 @@ async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
         return Ok(());
     }
 
-    let patience = Patience { limit: context.options.wait.min(SIGNATURE_TIMEOUT), ..context.patience() };
-    let signed = wait("a token's signature in the ConfigMap cluster-info", &patience, || async {
-        match context.cluster.ask_api(CLUSTER_INFO).await {
-            Ok(body) if body.contains(SIGNATURE_KEY) => Attempt::Done(()),
-            Ok(_) => Attempt::NotYet("the controller manager has signed none".to_owned()),
-            Err(error) => Attempt::NotYet(error),
-        }
-    });
+    let patience = Patience {
+        limit: context.options.wait.min(SIGNATURE_TIMEOUT),
+        ..context.patience()
+    };
+    let signed = wait(
+        "a token's signature in the ConfigMap cluster-info",
+        &patience,
+        || async {
+            match context.cluster.ask_api(CLUSTER_INFO).await {
+                Ok(body) if body.contains(SIGNATURE_KEY) => Attempt::Done(()),
+                Ok(_) => Attempt::NotYet("the controller manager has signed none".to_owned()),
+                Err(error) => Attempt::NotYet(error),
+            }
+        },
+    );
 
     match signed.await {
         Ok(()) => {}

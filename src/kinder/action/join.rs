@@ -22,18 +22,31 @@ kubeadm init phase upload-certs --kubeconfig "$1" --upload-certs --certificate-k
 /// Joins all nodes except the first, or only the one that was named. In kinder's order, each is ready before the next begins.
 pub(super) async fn join(context: &mut ActionContext) -> Result<()> {
     let first = context.cluster.first().clone();
-    let nodes: Vec<Arc<Node>> = context.meant()?.into_iter().filter(|node| node.index != first.index).collect();
+    let nodes: Vec<Arc<Node>> = context
+        .meant()?
+        .into_iter()
+        .filter(|node| node.index != first.index)
+        .collect();
     if nodes.is_empty() {
         if let Some(name) = &context.options.only_node {
-            return Err(ActionError::Not(format!("{name} is created by `kubeadm init` and cannot join")));
+            return Err(ActionError::Not(format!(
+                "{name} is created by `kubeadm init` and cannot join"
+            )));
         }
         context.note("there is only one node; nothing to join");
         return Ok(());
     }
-    let control_planes: Vec<Arc<Node>> = nodes.iter().filter(|node| node.role == Role::ControlPlane).cloned().collect();
+    let control_planes: Vec<Arc<Node>> = nodes
+        .iter()
+        .filter(|node| node.role == Role::ControlPlane)
+        .cloned()
+        .collect();
     context.patches(&nodes).await?;
     let kubeadm_overrides = &context.options.kubeadm_overrides;
-    if matches!(kubeadm_overrides.discovery, None | Some(DiscoveryMode::Token | DiscoveryMode::File | DiscoveryMode::FileWithToken)) {
+    if matches!(
+        kubeadm_overrides.discovery,
+        None | Some(DiscoveryMode::Token | DiscoveryMode::File | DiscoveryMode::FileWithToken)
+    ) {
         ensure_token(context).await?;
     }
     match kubeadm_overrides.copy_certs {
@@ -52,9 +65,17 @@ pub(super) async fn join(context: &mut ActionContext) -> Result<()> {
         Order::Parallel | Order::Staged => vec![&nodes],
     };
     for turn in turns {
-        let names = turn.iter().map(|node| Pick::Name(node.name.clone())).collect();
-        let join = Join { nodes: Some(Selector(names)), order: context.options.order, ..Join::default() };
-        join.run(&context.world, &TaskContext::without_task(&context.stop)).await?;
+        let names = turn
+            .iter()
+            .map(|node| Pick::Name(node.name.clone()))
+            .collect();
+        let join = Join {
+            nodes: Some(Selector(names)),
+            order: context.options.order,
+            ..Join::default()
+        };
+        join.run(&context.world, &TaskContext::without_task(&context.stop))
+            .await?;
         for node in turn {
             context.settled(node).await?;
         }
@@ -65,11 +86,31 @@ pub(super) async fn join(context: &mut ActionContext) -> Result<()> {
 /// Makes sure that nodes can join with the token.
 async fn ensure_token(context: &ActionContext) -> Result<()> {
     let node = context.serving().await?;
-    context.script(&node, ENSURE_TOKEN, &[path::ADMIN_CONF, secrets::TOKEN], LIMIT).await.map(drop)
+    context
+        .script(
+            &node,
+            ENSURE_TOKEN,
+            &[path::ADMIN_CONF, secrets::TOKEN],
+            LIMIT,
+        )
+        .await
+        .map(drop)
 }
 
 /// Makes sure that control planes can download the certificates.
 async fn ensure_certs(context: &ActionContext) -> Result<()> {
     let node = context.serving().await?;
-    context.script(&node, ENSURE_CERTS, &[path::ADMIN_CONF, &secrets::certificate_key(), path::KUBEADM_CONFIG], LIMIT).await.map(drop)
+    context
+        .script(
+            &node,
+            ENSURE_CERTS,
+            &[
+                path::ADMIN_CONF,
+                &secrets::certificate_key(),
+                path::KUBEADM_CONFIG,
+            ],
+            LIMIT,
+        )
+        .await
+        .map(drop)
 }

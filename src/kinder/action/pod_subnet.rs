@@ -17,7 +17,10 @@ pub(super) async fn apply(context: &ActionContext) -> Result<()> {
         return Ok(());
     }
     if let Some(node) = cluster.absent.first() {
-        return Err(ActionError::Not(format!("{node}, so it cannot get a range of {}; start it first", settings.subnet.pods)));
+        return Err(ActionError::Not(format!(
+            "{node}, so it cannot get a range of {}; start it first",
+            settings.subnet.pods
+        )));
     }
 
     cluster.route_pods(&ranges).await?;

@@ -6,7 +6,16 @@ use crate::workflow::{Pick, Selector};
 
 /// Runs `kubeadm reset`, and removes the node from the cluster.
 pub(super) async fn reset(context: &ActionContext) -> Result<()> {
-    let names = context.meant()?.iter().map(|node| Pick::Name(node.name.clone())).collect();
-    let reset = Reset { nodes: Selector(names), allow_empty: false };
-    Ok(reset.run(&context.world, &TaskContext::without_task(&context.stop)).await?)
+    let names = context
+        .meant()?
+        .iter()
+        .map(|node| Pick::Name(node.name.clone()))
+        .collect();
+    let reset = Reset {
+        nodes: Selector(names),
+        allow_empty: false,
+    };
+    Ok(reset
+        .run(&context.world, &TaskContext::without_task(&context.stop))
+        .await?)
 }

@@ -13,5 +13,8 @@ pub(super) fn certificate_key() -> String {
 
 /// Token and key.
 pub(super) fn secrets() -> Secrets {
-    Secrets { token: TOKEN.to_owned(), certificate_key: certificate_key() }
+    Secrets {
+        token: TOKEN.to_owned(),
+        certificate_key: certificate_key(),
+    }
 }

@@ -5,13 +5,25 @@ use std::time::Duration;
 
 use super::duration;
 use crate::workflow::expand::Raw;
-use crate::workflow::file::{Entry, Node, Place, Plain, Problem, Style, Value, plain, suggestion, yaml11_text};
+use crate::workflow::file::{
+    Entry, Node, Place, Plain, Problem, Style, Value, plain, suggestion, yaml11_text,
+};
 
 /// The timeout of a task that sets none.
 const TASK_LIMIT: Duration = Duration::from_mins(5);
 
 const TOP: [&str; 5] = ["version", "summary", "vars", "env", "tasks"];
-const TASK: [&str; 9] = ["name", "description", "dir", "cmd", "args", "import", "force", "ignoreError", "timeout"];
+const TASK: [&str; 9] = [
+    "name",
+    "description",
+    "dir",
+    "cmd",
+    "args",
+    "import",
+    "force",
+    "ignoreError",
+    "timeout",
+];
 
 /// One file.
 pub(super) struct File {
@@ -40,7 +52,10 @@ pub(super) struct Task {
 /// The value of the key `version`, in upper or lower case.
 pub(super) fn version(root: &Node) -> Option<&Node> {
     match &root.value {
-        Value::Map(entries) => entries.iter().find(|entry| entry.key.eq_ignore_ascii_case("version")).map(|entry| &entry.node),
+        Value::Map(entries) => entries
+            .iter()
+            .find(|entry| entry.key.eq_ignore_ascii_case("version"))
+            .map(|entry| &entry.node),
         _ => None,
     }
 }
@@ -55,7 +70,10 @@ pub(super) fn file(root: &Node, problems: &mut Vec<Problem>) -> File {
     let tasks = read.list(get("tasks"));
     if tasks.is_empty() && read.problems.len() == before {
         let place = get("tasks").map_or(root.place, |node| node.place);
-        read.problems.push(Problem::at(place, "the workflow has no tasks; add at least one"));
+        read.problems.push(Problem::at(
+            place,
+            "the workflow has no tasks; add at least one",
+        ));
     }
     let tasks = tasks.iter().filter_map(|task| read.task(task)).collect();
     File {
@@ -74,15 +92,27 @@ struct Reader<'a> {
 impl Reader<'_> {
     fn wrong(&mut self, place: Place, what: impl Into<String>, help: &str) {
         let problem = Problem::at(place, what);
-        self.problems.push(if help.is_empty() { problem } else { problem.help(help) });
+        self.problems.push(if help.is_empty() {
+            problem
+        } else {
+            problem.help(help)
+        });
     }
 
     fn unexpected(&mut self, node: &Node, expected: &str, help: &str) {
-        self.wrong(node.place, format!("this is {}, expected {expected}", what(node)), help);
+        self.wrong(
+            node.place,
+            format!("this is {}, expected {expected}", what(node)),
+            help,
+        );
     }
 
     /// The entries of a map, by the known names; others are reported.
-    fn map<'n>(&mut self, node: &'n Node, known: &'static [&'static str]) -> BTreeMap<&'static str, &'n Entry> {
+    fn map<'n>(
+        &mut self,
+        node: &'n Node,
+        known: &'static [&'static str],
+    ) -> BTreeMap<&'static str, &'n Entry> {
         let entries = match &node.value {
             Value::Map(entries) => entries.as_slice(),
             _ if is_null(node) => &[],
@@ -94,7 +124,10 @@ impl Reader<'_> {
         let mut found: BTreeMap<&'static str, &Entry> = BTreeMap::new();
         for entry in entries {
             // as Go's decoder does
-            let Some(name) = known.iter().find(|name| name.eq_ignore_ascii_case(&entry.key)) else {
+            let Some(name) = known
+                .iter()
+                .find(|name| name.eq_ignore_ascii_case(&entry.key))
+            else {
                 let help = match suggestion(&entry.key, known.iter().copied()) {
                     Some(meant) => format!("did you mean `{meant}`?"),
                     None => format!("keys here are: {}", known.join(", ")),
@@ -104,7 +137,10 @@ impl Reader<'_> {
             };
             match found.get(name) {
                 Some(first) => {
-                    let what = format!("the key `{name}` already exists, as `{}`: case is ignored", first.key);
+                    let what = format!(
+                        "the key `{name}` already exists, as `{}`: case is ignored",
+                        first.key
+                    );
                     self.wrong(entry.at, what, "remove one of them");
                 }
                 None => drop(found.insert(name, entry)),
@@ -115,13 +151,21 @@ impl Reader<'_> {
 
     fn version(&mut self, root: &Node, node: Option<&Node>) {
         let Some(node) = node else {
-            self.wrong(root.place, "the key `version` is missing", "write `version: 1`");
+            self.wrong(
+                root.place,
+                "the key `version` is missing",
+                "write `version: 1`",
+            );
             return;
         };
         match &node.value {
             _ if is_one(node) => {}
             Value::Scalar(text) if text.style != Style::Plain => {
-                self.wrong(node.place, format!("this is the text {:?}, expected the number 1", text.text), "remove the quotes");
+                self.wrong(
+                    node.place,
+                    format!("this is the text {:?}, expected the number 1", text.text),
+                    "remove the quotes",
+                );
             }
             _ => self.unexpected(node, "the number 1", ""),
         }
@@ -129,7 +173,9 @@ impl Reader<'_> {
 
     /// A text; numbers, booleans and null are converted.
     fn text(&mut self, node: Option<&Node>) -> Raw {
-        let Some(node) = node else { return Raw::default() };
+        let Some(node) = node else {
+            return Raw::default();
+        };
         let text = match &node.value {
             Value::Scalar(text) if text.style == Style::Plain => yaml11_text(&text.text),
             Value::Scalar(text) => text.text.clone(),
@@ -138,14 +184,22 @@ impl Reader<'_> {
                 String::new()
             }
         };
-        Raw { text, place: Some(node.place) }
+        Raw {
+            text,
+            place: Some(node.place),
+        }
     }
 
     /// A map of texts.
     fn texts(&mut self, node: Option<&Node>) -> BTreeMap<String, Raw> {
-        let Some(node) = node else { return BTreeMap::new() };
+        let Some(node) = node else {
+            return BTreeMap::new();
+        };
         match &node.value {
-            Value::Map(entries) => entries.iter().map(|entry| (entry.key.clone(), self.text(Some(&entry.node)))).collect(),
+            Value::Map(entries) => entries
+                .iter()
+                .map(|entry| (entry.key.clone(), self.text(Some(&entry.node))))
+                .collect(),
             _ if is_null(node) => BTreeMap::new(),
             _ => {
                 self.unexpected(node, "a map of texts", "");
@@ -172,8 +226,13 @@ impl Reader<'_> {
             Plain::Bool(value) => value,
             Plain::Null => false,
             _ => {
-                let is_quoted = matches!(&node.value, Value::Scalar(text) if text.style != Style::Plain);
-                self.unexpected(node, "true or false", if is_quoted { "remove the quotes" } else { "" });
+                let is_quoted =
+                    matches!(&node.value, Value::Scalar(text) if text.style != Style::Plain);
+                self.unexpected(
+                    node,
+                    "true or false",
+                    if is_quoted { "remove the quotes" } else { "" },
+                );
                 false
             }
         }
@@ -181,7 +240,8 @@ impl Reader<'_> {
 
     fn limit(&mut self, node: Option<&Node>) -> Duration {
         let Some(node) = node else { return TASK_LIMIT };
-        let example = "write it with its unit, as in 30s, 5m or 1h30m; a number alone is nanoseconds";
+        let example =
+            "write it with its unit, as in 30s, 5m or 1h30m; a number alone is nanoseconds";
         let Value::Scalar(text) = &node.value else {
             self.unexpected(node, "a duration", example);
             return TASK_LIMIT;
@@ -197,7 +257,11 @@ impl Reader<'_> {
         let entries = self.map(node, &TASK);
         let is_map = matches!(node.value, Value::Map(_));
         let get = |key: &str| entries.get(key).map(|entry| &entry.node);
-        let args = self.list(get("args")).iter().map(|arg| self.text(Some(arg))).collect();
+        let args = self
+            .list(get("args"))
+            .iter()
+            .map(|arg| self.text(Some(arg)))
+            .collect();
         let task = Task {
             place: node.place,
             name: self.text(get("name")),
@@ -224,7 +288,11 @@ impl Reader<'_> {
         }
         for key in ["dir", "cmd", "args", "force", "timeout", "ignoreError"] {
             if let Some(entry) = entries.get(key).filter(|entry| is_set(&entry.node)) {
-                self.wrong(entry.at, format!("a task with `import` cannot have `{key}`"), "set it in the tasks of the imported file");
+                self.wrong(
+                    entry.at,
+                    format!("a task with `import` cannot have `{key}`"),
+                    "set it in the tasks of the imported file",
+                );
             }
         }
         Some(task)
@@ -233,7 +301,10 @@ impl Reader<'_> {
 
 /// The timeout that this value gives a task; the default if it is not valid.
 pub(in crate::kinder) fn task_limit(node: &Node) -> Duration {
-    Reader { problems: &mut Vec::new() }.limit(Some(node))
+    Reader {
+        problems: &mut Vec::new(),
+    }
+    .limit(Some(node))
 }
 
 /// A task's timeout; 0 means the default.
@@ -261,7 +332,13 @@ fn is_set(node: &Node) -> bool {
     match &node.value {
         Value::Map(_) => true,
         Value::List(items) => !items.is_empty(),
-        Value::Scalar(text) => !text.text.is_empty() && !matches!(unquoted(node), Plain::Null | Plain::Bool(false) | Plain::Int(0)),
+        Value::Scalar(text) => {
+            !text.text.is_empty()
+                && !matches!(
+                    unquoted(node),
+                    Plain::Null | Plain::Bool(false) | Plain::Int(0)
+                )
+        }
     }
 }
 
@@ -295,5 +372,9 @@ fn what(node: &Node) -> String {
 /// The start of a text, for an error message: a file that is not YAML is one long text.
 fn start(text: &str) -> String {
     let start: String = text.chars().take(60).collect();
-    if start.len() < text.len() { start + "…" } else { start }
+    if start.len() < text.len() {
+        start + "…"
+    } else {
+        start
+    }
 }

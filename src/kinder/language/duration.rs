@@ -27,20 +27,28 @@ pub fn parse(text: &str) -> Result<i64, String> {
     }
     let (mut rest, mut sum) = (unsigned, 0_u64);
     while !rest.is_empty() {
-        let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
+        let end = rest
+            .find(|c: char| !c.is_ascii_digit() && c != '.')
+            .unwrap_or(rest.len());
         let (number, behind) = rest.split_at(end);
         if !number.bytes().any(|b| b.is_ascii_digit()) || number.matches('.').count() > 1 {
             return Err(none());
         }
-        let end = behind.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(behind.len());
+        let end = behind
+            .find(|c: char| c.is_ascii_digit() || c == '.')
+            .unwrap_or(behind.len());
         let (unit, behind) = behind.split_at(end);
         if unit.is_empty() {
             return Err(format!("the duration {text:?} has no unit"));
         }
         let Some((_, factor)) = UNITS.iter().find(|(name, _)| *name == unit) else {
-            return Err(format!("{text:?} is not a duration: there is no unit {unit:?}"));
+            return Err(format!(
+                "{text:?} is not a duration: there is no unit {unit:?}"
+            ));
         };
-        sum = part(number, *factor).and_then(|part| sum.checked_add(part)).ok_or_else(none)?;
+        sum = part(number, *factor)
+            .and_then(|part| sum.checked_add(part))
+            .ok_or_else(none)?;
         rest = behind;
     }
     let sum = i64::try_from(sum).map_err(|_| none())?;
@@ -94,7 +102,11 @@ mod tests {
             ("five", "is not a duration"),
             ("--5s", "is not a duration"),
         ] {
-            assert!(parse(text).expect_err(text).contains(says), "{text}: {:?}", parse(text));
+            assert!(
+                parse(text).expect_err(text).contains(says),
+                "{text}: {:?}",
+                parse(text)
+            );
         }
     }
 

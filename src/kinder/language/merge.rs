@@ -14,7 +14,9 @@ pub(super) fn merge(node: &mut Node, problems: &mut Vec<Problem>) {
             for entry in entries.iter_mut() {
                 merge(&mut entry.node, problems);
             }
-            let Some(at) = entries.iter().position(|entry| entry.key == MERGE) else { return };
+            let Some(at) = entries.iter().position(|entry| entry.key == MERGE) else {
+                return;
+            };
             let merged = entries.remove(at);
             let maps = match merged.node.value {
                 Value::List(maps) => maps,
@@ -22,7 +24,10 @@ pub(super) fn merge(node: &mut Node, problems: &mut Vec<Problem>) {
             };
             for map in maps {
                 let Value::Map(others) = map.value else {
-                    problems.push(Problem::at(map.place, "only a map can be merged into a map"));
+                    problems.push(Problem::at(
+                        map.place,
+                        "only a map can be merged into a map",
+                    ));
                     continue;
                 };
                 for other in others {

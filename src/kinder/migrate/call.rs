@@ -5,8 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::files::Command;
 
 /// Flags that take no value.
-const SWITCHES: [&str; 8] =
-    ["retain", "external-etcd", "external-load-balancer", "dry-run", "use-phases", "parallel", "all", "single-node"];
+const SWITCHES: [&str; 8] = [
+    "retain",
+    "external-etcd",
+    "external-load-balancer",
+    "dry-run",
+    "use-phases",
+    "parallel",
+    "all",
+    "single-node",
+];
 
 /// `kinder WORD… --FLAG=VALUE… -- REST…`.
 #[derive(Debug, Default)]
@@ -40,7 +48,10 @@ impl Call {
         if !command.is_kinder() {
             return None;
         }
-        let mut call = Self { has_dir: command.has_dir, ..Self::default() };
+        let mut call = Self {
+            has_dir: command.has_dir,
+            ..Self::default()
+        };
 
         let mut args = command.args.iter().cloned();
         while let Some(arg) = args.next() {
@@ -53,7 +64,11 @@ impl Call {
                     None => call.add_flag(flag, args.next().unwrap_or_default()),
                 }
             } else if let Some(level) = arg.strip_prefix("-v") {
-                let level = if level.is_empty() { args.next().unwrap_or_default() } else { level.to_owned() };
+                let level = if level.is_empty() {
+                    args.next().unwrap_or_default()
+                } else {
+                    level.to_owned()
+                };
                 call.add_flag("kubeadm-verbosity", level);
             } else {
                 call.words.push(arg);
@@ -89,6 +104,9 @@ impl Call {
 
     /// The first flag that is neither `--name` nor one of `supported`.
     pub(super) fn unsupported_flag(&self, supported: &[&str]) -> Option<&str> {
-        self.flags.keys().map(String::as_str).find(|flag| *flag != "name" && !supported.contains(flag))
+        self.flags
+            .keys()
+            .map(String::as_str)
+            .find(|flag| *flag != "name" && !supported.contains(flag))
     }
 }

@@ -28,22 +28,40 @@ pub struct Migration {
 pub fn migrate(path: &Path, request: &Request) -> Result<Option<Migration>, Problems> {
     // the text depends neither on what a label stands for, nor on where artifacts go
     let labels = Labels::new(|_| Ok("v1.0.0".into()));
-    let request = Request { labels, artifacts: Artifacts::Here(ARTIFACTS.into()), ..request.clone() };
+    let request = Request {
+        labels,
+        artifacts: Artifacts::Here(ARTIFACTS.into()),
+        ..request.clone()
+    };
 
     let text = read(path)?;
     let planned = plans_of_text(path, &text, &request)?;
-    if planned.plans.iter().all(|plan| plan.language == Language::V2) {
+    if planned
+        .plans
+        .iter()
+        .all(|plan| plan.language == Language::V2)
+    {
         return Ok(None);
     }
 
-    let original = Original { path, file: files::load(path, text)?, planned, request };
+    let original = Original {
+        path,
+        file: files::load(path, text)?,
+        planned,
+        request,
+    };
     let problems = match original.convert(Layout::Kept) {
         Ok(migration) => return Ok(Some(migration)),
         Err(problems) => problems,
     };
 
-    let Ok(mut migration) = original.convert(Layout::Rewritten) else { return Err(problems) };
-    migration.notes.push(format!("its lines could not stay, so all but the comments at its top are lost: {}", problems.first()));
+    let Ok(mut migration) = original.convert(Layout::Rewritten) else {
+        return Err(problems);
+    };
+    migration.notes.push(format!(
+        "its lines could not stay, so all but the comments at its top are lost: {}",
+        problems.first()
+    ));
     Ok(Some(migration))
 }
 
@@ -69,7 +87,9 @@ impl Original<'_> {
 
         let mut no_steps = Steps::default();
         if commands.iter().any(files::Command::is_kinder) {
-            no_steps.notes.push(format!("kinder's commands stay commands: {reason}"));
+            no_steps
+                .notes
+                .push(format!("kinder's commands stay commands: {reason}"));
         }
         self.write_checked(no_steps, layout)
     }
@@ -77,6 +97,9 @@ impl Original<'_> {
     fn write_checked(&self, steps: Steps, layout: Layout) -> Result<Migration, Problems> {
         let text = write_workflow(&self.file, &steps, layout);
         equivalence::check(&self.planned, &text, self.path, &self.request)?;
-        Ok(Migration { text, notes: steps.notes })
+        Ok(Migration {
+            text,
+            notes: steps.notes,
+        })
     }
 }

@@ -14,11 +14,20 @@ const ARTIFACTS_VARIABLE: &str = "ARTIFACTS";
 ///
 /// # Errors
 /// What is wrong with the text, or the first difference.
-pub(super) fn check(old: &Loaded, text: &str, path: &Path, request: &Request) -> Result<(), Problems> {
+pub(super) fn check(
+    old: &Loaded,
+    text: &str,
+    path: &Path,
+    request: &Request,
+) -> Result<(), Problems> {
     let name = format!("{} in version 2", path.display());
     let new = plans_of_text(Path::new(&name), text, request, None)?;
 
-    let in_plans = old.plans.iter().zip(&new.plans).find_map(|(old, new)| plan_difference(old, new));
+    let in_plans = old
+        .plans
+        .iter()
+        .zip(&new.plans)
+        .find_map(|(old, new)| plan_difference(old, new));
     let in_vars = (old.vars != new.vars).then(|| "its vars".to_owned());
     match in_plans.or(in_vars) {
         Some(what) => Err(Problem::of(format!("{name}: {what} would change")).into()),
@@ -29,7 +38,10 @@ pub(super) fn check(old: &Loaded, text: &str, path: &Path, request: &Request) ->
 fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
     let differences = [
         ("its summary", old.summary != new.summary),
-        ("the number of its tasks", old.tasks.len() != new.tasks.len()),
+        (
+            "the number of its tasks",
+            old.tasks.len() != new.tasks.len(),
+        ),
         ("its environment", environment(old) != environment(new)),
     ];
     if let Some(what) = first_difference(&differences) {
@@ -37,7 +49,11 @@ fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
     }
 
     // a file that sets the artifacts folder itself has that text in its commands
-    let artifacts = new.env.iter().find(|(name, _)| name == ARTIFACTS_VARIABLE).map_or(ARTIFACTS, |(_, folder)| folder);
+    let artifacts = new
+        .env
+        .iter()
+        .find(|(name, _)| name == ARTIFACTS_VARIABLE)
+        .map_or(ARTIFACTS, |(_, folder)| folder);
     for (old, new) in old.tasks.iter().zip(&new.tasks) {
         if let Some(what) = task_difference(old, new, artifacts) {
             return Some(format!("task {:?}: {what}", new.name));
@@ -47,31 +63,49 @@ fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
 }
 
 fn environment(plan: &Plan) -> Vec<&(String, String)> {
-    plan.env.iter().filter(|(name, _)| name != ARTIFACTS_VARIABLE).collect()
+    plan.env
+        .iter()
+        .filter(|(name, _)| name != ARTIFACTS_VARIABLE)
+        .collect()
 }
 
 fn task_difference(old: &Task, new: &Task, artifacts: &str) -> Option<&'static str> {
     let in_keys = first_difference(&[
-        ("its description", old.description.trim_end() != new.description.trim_end()),
+        (
+            "its description",
+            old.description.trim_end() != new.description.trim_end(),
+        ),
         ("its timeout", old.timeout != new.timeout),
         ("`force`", old.force != new.force),
         ("`ignoreError`", old.ignore_error != new.ignore_error),
     ]);
     match (&old.step, &new.step) {
-        (Step::Cmd(old), Step::Cmd(new)) => in_keys.or_else(|| command_difference(old, new, artifacts)),
+        (Step::Cmd(old), Step::Cmd(new)) => {
+            in_keys.or_else(|| command_difference(old, new, artifacts))
+        }
         _ => in_keys,
     }
 }
 
 fn command_difference(old: &Cmd, new: &Cmd, artifacts: &str) -> Option<&'static str> {
-    let old_args: Vec<String> = old.args.iter().map(|arg| arg.replace(ARTIFACTS, artifacts)).collect();
+    let old_args: Vec<String> = old
+        .args
+        .iter()
+        .map(|arg| arg.replace(ARTIFACTS, artifacts))
+        .collect();
     first_difference(&[
-        ("its command", old.program.replace(ARTIFACTS, artifacts) != new.program),
+        (
+            "its command",
+            old.program.replace(ARTIFACTS, artifacts) != new.program,
+        ),
         ("its arguments", old_args != new.args),
         ("its folder", old.dir != new.dir),
     ])
 }
 
 fn first_difference(differences: &[(&'static str, bool)]) -> Option<&'static str> {
-    differences.iter().find(|(_, differs)| *differs).map(|(what, _)| *what)
+    differences
+        .iter()
+        .find(|(_, differs)| *differs)
+        .map(|(what, _)| *what)
 }

@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::workflow::file::{Dialect, Node, Problem, Problems, Sources, Style, Text, Value, read, yaml11_text};
+use crate::workflow::file::{
+    Dialect, Node, Problem, Problems, Sources, Style, Text, Value, read, yaml11_text,
+};
 
 pub(super) struct File {
     path: PathBuf,
@@ -34,8 +36,15 @@ pub(super) fn load(path: &Path, text: String) -> Result<File, Problems> {
 }
 
 impl File {
-    fn parse(path: &Path, text: String, sources: &mut Sources, problems: &mut Vec<Problem>) -> Result<Self, Problem> {
-        let root = sources.parse(path, &text)?.read_as(Dialect::Yaml11, &text, problems);
+    fn parse(
+        path: &Path,
+        text: String,
+        sources: &mut Sources,
+        problems: &mut Vec<Problem>,
+    ) -> Result<Self, Problem> {
+        let root = sources
+            .parse(path, &text)?
+            .read_as(Dialect::Yaml11, &text, problems);
         refuse_merge_keys(&root, problems);
 
         let mut imports = Vec::new();
@@ -46,13 +55,27 @@ impl File {
                 continue;
             }
             let target = path.parent().unwrap_or(Path::new("")).join(import);
-            imports.push(Some(Self::parse(&target, read(&target)?, sources, problems)?));
+            imports.push(Some(Self::parse(
+                &target,
+                read(&target)?,
+                sources,
+                problems,
+            )?));
         }
-        Ok(Self { path: path.to_owned(), text, root, imports })
+        Ok(Self {
+            path: path.to_owned(),
+            text,
+            root,
+            imports,
+        })
     }
 
     pub(super) fn name(&self) -> String {
-        self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+        self.path
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned()
     }
 
     /// The commands of all tasks, also of imported ones, in the order in which they run.
@@ -71,7 +94,11 @@ impl File {
 impl Command {
     fn of(task: &Node) -> Self {
         let args = list_items(task, "args").iter().map(node_text).collect();
-        Self { program: text_value(task, "cmd"), args, has_dir: !text_value(task, "dir").is_empty() }
+        Self {
+            program: text_value(task, "cmd"),
+            args,
+            has_dir: !text_value(task, "dir").is_empty(),
+        }
     }
 
     pub(super) fn is_kinder(&self) -> bool {
@@ -88,7 +115,8 @@ fn refuse_merge_keys(node: &Node, problems: &mut Vec<Problem>) {
     for entry in node.entries() {
         if entry.key == "<<" {
             let problem = Problem::at(entry.at, "version 2 has no merge keys");
-            problems.push(problem.help("write out the keys that it brings in, then migrate the file"));
+            problems
+                .push(problem.help("write out the keys that it brings in, then migrate the file"));
         }
         refuse_merge_keys(&entry.node, problems);
     }
@@ -96,7 +124,10 @@ fn refuse_merge_keys(node: &Node, problems: &mut Vec<Problem>) {
 
 /// The value of a key, which kinder accepts in upper and lower case.
 pub(super) fn value<'a>(map: &'a Node, key: &str) -> Option<&'a Node> {
-    map.entries().iter().find(|entry| entry.key.eq_ignore_ascii_case(key)).map(|entry| &entry.node)
+    map.entries()
+        .iter()
+        .find(|entry| entry.key.eq_ignore_ascii_case(key))
+        .map(|entry| &entry.node)
 }
 
 /// The text of a key; empty if it is missing.
@@ -120,5 +151,9 @@ fn node_text(node: &Node) -> String {
 
 /// The text that kinder reads: an unquoted `yes` is `true`.
 pub(super) fn scalar_text(scalar: &Text) -> String {
-    if scalar.style == Style::Plain { yaml11_text(&scalar.text) } else { scalar.text.clone() }
+    if scalar.style == Style::Plain {
+        yaml11_text(&scalar.text)
+    } else {
+        scalar.text.clone()
+    }
 }

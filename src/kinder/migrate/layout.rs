@@ -50,7 +50,12 @@ pub(super) fn header_comments(file: &File) -> Vec<String> {
 }
 
 pub(super) fn top_fields(file: &File, layout: Layout) -> Vec<Field<'_>> {
-    map_fields(&file.text, &file.root, first_byte(&file.root)..file.text.len(), layout)
+    map_fields(
+        &file.text,
+        &file.root,
+        first_byte(&file.root)..file.text.len(),
+        layout,
+    )
 }
 
 impl<'a> Field<'a> {
@@ -77,17 +82,30 @@ impl<'a> Field<'a> {
 
     /// The rest of its own lines.
     fn text_from(&self, position: usize) -> &str {
-        if self.keeps_lines { self.source.get(position..self.range.end).unwrap_or_default() } else { "" }
+        if self.keeps_lines {
+            self.source
+                .get(position..self.range.end)
+                .unwrap_or_default()
+        } else {
+            ""
+        }
     }
 
     /// The keys of its value, if that is a map.
     pub(super) fn fields(&self) -> Vec<Field<'a>> {
-        map_fields(self.source, &self.entry.node, self.range.clone(), self.layout)
+        map_fields(
+            self.source,
+            &self.entry.node,
+            self.range.clone(),
+            self.layout,
+        )
     }
 
     /// The items of its value, if that is a list.
     pub(super) fn list(&self) -> List<'a> {
-        let Value::List(nodes) = &self.entry.node.value else { return List::default() };
+        let Value::List(nodes) = &self.entry.node.value else {
+            return List::default();
+        };
         let is_in_brackets = self.source[self.entry.node.place.start..].starts_with('[');
         if self.layout == Layout::Kept && !is_in_brackets {
             return block_list(self.source, nodes, self.range.clone());
@@ -96,21 +114,41 @@ impl<'a> Field<'a> {
         let mut list = List::default();
         for node in nodes {
             let fields = map_fields(self.source, node, 0..0, Layout::Rewritten);
-            list.items.push(Item { node, comments: Vec::new(), fields });
+            list.items.push(Item {
+                node,
+                comments: Vec::new(),
+                fields,
+            });
         }
         list
     }
 }
 
 /// The keys of a map that is written in `range`.
-fn map_fields<'a>(source: &'a str, map: &'a Node, range: Range<usize>, layout: Layout) -> Vec<Field<'a>> {
+fn map_fields<'a>(
+    source: &'a str,
+    map: &'a Node,
+    range: Range<usize>,
+    layout: Layout,
+) -> Vec<Field<'a>> {
     if layout == Layout::Rewritten || source[map.place.start..].starts_with('{') {
-        let field = |entry| Field { source, entry, comments: Vec::new(), range: 0..0, keeps_lines: false, layout };
+        let field = |entry| Field {
+            source,
+            entry,
+            comments: Vec::new(),
+            range: 0..0,
+            keeps_lines: false,
+            layout,
+        };
         return map.entries().iter().map(field).collect();
     }
 
     // entries that an alias has copied stand elsewhere
-    let mut entries: Vec<&Entry> = map.entries().iter().filter(|entry| entry.at.start < range.end).collect();
+    let mut entries: Vec<&Entry> = map
+        .entries()
+        .iter()
+        .filter(|entry| entry.at.start < range.end)
+        .collect();
     entries.sort_by_key(|entry| entry.at.start);
 
     let mut fields = Vec::new();
@@ -118,10 +156,21 @@ fn map_fields<'a>(source: &'a str, map: &'a Node, range: Range<usize>, layout: L
     for (index, entry) in entries.iter().enumerate() {
         let start = entry.at.start;
         let (end, next_comments) = match entries.get(index + 1) {
-            Some(next) => split_trailing_comments(source, start..line_start(source, next.at.start).max(start), column(source, start)),
+            Some(next) => split_trailing_comments(
+                source,
+                start..line_start(source, next.at.start).max(start),
+                column(source, start),
+            ),
             None => (range.end, Vec::new()),
         };
-        fields.push(Field { source, entry, comments, range: start..end, keeps_lines: true, layout });
+        fields.push(Field {
+            source,
+            entry,
+            comments,
+            range: start..end,
+            keeps_lines: true,
+            layout,
+        });
         comments = next_comments;
     }
     fields
@@ -130,21 +179,40 @@ fn map_fields<'a>(source: &'a str, map: &'a Node, range: Range<usize>, layout: L
 /// A list whose items begin with dashes, and that is written in `range`.
 fn block_list<'a>(source: &'a str, nodes: &'a [Node], range: Range<usize>) -> List<'a> {
     let mut items = Vec::new();
-    let mut comments = nodes.first().map(|first| comments_above(source, range.start, first_byte(first))).unwrap_or_default();
+    let mut comments = nodes
+        .first()
+        .map(|first| comments_above(source, range.start, first_byte(first)))
+        .unwrap_or_default();
 
     for (index, node) in nodes.iter().enumerate() {
         let (dash, start) = (dash_before(source, node), first_byte(node));
-        let next_item = nodes.get(index + 1).map_or(range.end, |next| line_start(source, dash_before(source, next)));
-        let (end, next_comments) = split_trailing_comments(source, start..next_item, column(source, dash));
+        let next_item = nodes.get(index + 1).map_or(range.end, |next| {
+            line_start(source, dash_before(source, next))
+        });
+        let (end, next_comments) =
+            split_trailing_comments(source, start..next_item, column(source, dash));
 
         // the first item has its other comment lines already
         let max_lines = if index == 0 { 1 } else { usize::MAX };
-        comments.extend(comment_lines(source.get(dash + 1..start).unwrap_or_default().lines().take(max_lines)));
+        comments.extend(comment_lines(
+            source
+                .get(dash + 1..start)
+                .unwrap_or_default()
+                .lines()
+                .take(max_lines),
+        ));
 
-        items.push(Item { node, comments, fields: map_fields(source, node, start..end, Layout::Kept) });
+        items.push(Item {
+            node,
+            comments,
+            fields: map_fields(source, node, start..end, Layout::Kept),
+        });
         comments = next_comments;
     }
-    List { items, trailing_comments: comments }
+    List {
+        items,
+        trailing_comments: comments,
+    }
 }
 
 fn dash_before(source: &str, item: &Node) -> usize {
@@ -154,5 +222,9 @@ fn dash_before(source: &str, item: &Node) -> usize {
 
 /// The first byte of a value; of a map, that of its first key.
 fn first_byte(node: &Node) -> usize {
-    node.entries().iter().map(|entry| entry.at.start).min().unwrap_or(node.place.start)
+    node.entries()
+        .iter()
+        .map(|entry| entry.at.start)
+        .min()
+        .unwrap_or(node.place.start)
 }

@@ -16,7 +16,9 @@ pub(super) fn quoted(text: &str) -> String {
 
 fn needs_no_quotes(text: &str) -> bool {
     let begins_plainly = text.starts_with(|c: char| c.is_ascii_alphanumeric() || "./_".contains(c));
-    let has_plain_characters = text.chars().all(|c| c.is_ascii_alphanumeric() || "./_-+@:=, ".contains(c));
+    let has_plain_characters = text
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "./_-+@:=, ".contains(c));
     let has_separator = text.ends_with([' ', ':']) || text.contains(": ") || text.contains(", ");
     let is_text = plain(text) == Plain::Text && text.parse::<f64>().is_err();
 
@@ -25,13 +27,21 @@ fn needs_no_quotes(text: &str) -> bool {
 
 /// As [`quoted`], for a text between brackets or braces.
 pub(super) fn quoted_in_flow(text: &str) -> String {
-    if needs_no_quotes(text) && text.contains([',', ':']) { format!("'{text}'") } else { quoted(text) }
+    if needs_no_quotes(text) && text.contains([',', ':']) {
+        format!("'{text}'")
+    } else {
+        quoted(text)
+    }
 }
 
 /// As [`quoted`], but `3` stays a number.
 pub(super) fn number_or_text(text: &str) -> String {
     let is_number = (1..10).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit());
-    if is_number { text.to_owned() } else { quoted(text) }
+    if is_number {
+        text.to_owned()
+    } else {
+        quoted(text)
+    }
 }
 
 /// A list of texts on one line.
@@ -68,7 +78,10 @@ mod tests {
         ] {
             assert_eq!(quoted(text), expected);
         }
-        assert_eq!([number_or_text("3"), number_or_text("{{ .n }}")], ["3", "'{{ .n }}'"]);
+        assert_eq!(
+            [number_or_text("3"), number_or_text("{{ .n }}")],
+            ["3", "'{{ .n }}'"]
+        );
         assert_eq!(flow_list(&["a".into(), "b,c".into()]), "[a, 'b,c']");
     }
 }

@@ -72,7 +72,11 @@ pub(super) fn recognise(commands: &[Command]) -> Result<Steps, Obstacle> {
         }
     }
 
-    let position = |subcommand| calls.iter().position(|call| call.subcommand() == subcommand);
+    let position = |subcommand| {
+        calls
+            .iter()
+            .position(|call| call.subcommand() == subcommand)
+    };
     if Some(position(INIT).ok_or(Obstacle::NoInit)?) < position(CREATE) {
         return Err(Obstacle::InitBeforeCreate);
     }
@@ -82,20 +86,40 @@ pub(super) fn recognise(commands: &[Command]) -> Result<Steps, Obstacle> {
         // kinder's default; joinder's is by file
         cluster.push("discovery: token".into());
     }
-    Ok(Steps { cluster, tasks, notes: notes(&calls) })
+    Ok(Steps {
+        cluster,
+        tasks,
+        notes: notes(&calls),
+    })
 }
 
 fn find_create<'a>(calls: &[&'a Call]) -> Result<&'a Call, Obstacle> {
     let mut creates = calls.iter().filter(|call| call.subcommand() == CREATE);
     let create = creates.next().ok_or(Obstacle::NoCluster)?;
-    if creates.next().is_some() { Err(Obstacle::SeveralClusters) } else { Ok(create) }
+    if creates.next().is_some() {
+        Err(Obstacle::SeveralClusters)
+    } else {
+        Ok(create)
+    }
 }
 
 fn cluster_keys(create: &Call) -> Vec<String> {
     let mut keys = vec![format!("name: {}", quoted(create.cluster_name()))];
-    keys.extend(create.flag("image").map(|image| format!("image: {}", quoted(image))));
-    keys.extend(create.flag("control-plane-nodes").map(|count| format!("controlPlanes: {}", number_or_text(count))));
-    keys.extend(create.flag("worker-nodes").map(|count| format!("workers: {}", number_or_text(count))));
+    keys.extend(
+        create
+            .flag("image")
+            .map(|image| format!("image: {}", quoted(image))),
+    );
+    keys.extend(
+        create
+            .flag("control-plane-nodes")
+            .map(|count| format!("controlPlanes: {}", number_or_text(count))),
+    );
+    keys.extend(
+        create
+            .flag("worker-nodes")
+            .map(|count| format!("workers: {}", number_or_text(count))),
+    );
     if create.flag("external-load-balancer") == Some("true") {
         keys.push("loadBalancer: true".into());
     }
@@ -105,12 +129,18 @@ fn cluster_keys(create: &Call) -> Vec<String> {
 fn notes(calls: &[&Call]) -> Vec<String> {
     let mut notes = Vec::new();
 
-    let mut kubeadm_calls = calls.iter().filter(|call| matches!(call.subcommand(), INIT | JOIN));
+    let mut kubeadm_calls = calls
+        .iter()
+        .filter(|call| matches!(call.subcommand(), INIT | JOIN));
     if kubeadm_calls.any(|call| call.flag("copy-certs") != Some("auto")) {
-        notes.push("kubeadm uploads the certificates, as with --copy-certs=auto; kinder copied them".to_owned());
+        notes.push(
+            "kubeadm uploads the certificates, as with --copy-certs=auto; kinder copied them"
+                .to_owned(),
+        );
     }
 
-    let dropped_flags: BTreeSet<&DroppedFlag> = calls.iter().flat_map(|call| &call.dropped_flags).collect();
+    let dropped_flags: BTreeSet<&DroppedFlag> =
+        calls.iter().flat_map(|call| &call.dropped_flags).collect();
     notes.extend(dropped_flags.into_iter().map(|flag| flag.note().to_owned()));
     notes
 }
@@ -118,15 +148,35 @@ fn notes(calls: &[&Call]) -> Vec<String> {
 /// The step for a call; `None` if it does not change the cluster, and can stay a command.
 fn convert_call(call: &Call, cluster: &str) -> Result<Option<String>, Obstacle> {
     let (step, supported_flags): (_, &[&str]) = match call.subcommand() {
-        CREATE => ("create: {}".to_owned(), &["image", "control-plane-nodes", "worker-nodes", "external-load-balancer"]),
+        CREATE => (
+            "create: {}".to_owned(),
+            &[
+                "image",
+                "control-plane-nodes",
+                "worker-nodes",
+                "external-load-balancer",
+            ],
+        ),
         INIT => ("init: {}".to_owned(), &["copy-certs"]),
-        JOIN => (join_step(call)?, &["copy-certs", "only-node", "discovery-mode"]),
-        RESET => (format!("reset: {{nodes: {}}}", only_node(call)?.as_deref().unwrap_or("all")), &["only-node"]),
+        JOIN => (
+            join_step(call)?,
+            &["copy-certs", "only-node", "discovery-mode"],
+        ),
+        RESET => (
+            format!(
+                "reset: {{nodes: {}}}",
+                only_node(call)?.as_deref().unwrap_or("all")
+            ),
+            &["only-node"],
+        ),
         ("exec", _) => (exec_step(call)?, &[]),
         ("cp", _) => (copy_step(call)?, &[]),
         EXPORT => (export_step(call)?, &[]),
         DELETE => ("delete: {}".to_owned(), &[]),
-        ("do", action @ ("kubeadm-upgrade" | "setup-external-ca" | "copy-certs" | "loadbalancer")) => {
+        (
+            "do",
+            action @ ("kubeadm-upgrade" | "setup-external-ca" | "copy-certs" | "loadbalancer"),
+        ) => {
             return Err(Obstacle::Action(action.to_owned()));
         }
         _ => return Ok(None),
@@ -139,7 +189,10 @@ fn check_flags(call: &Call, cluster: &str, supported: &[&str]) -> Result<(), Obs
     let (first, second) = call.subcommand();
     let command = format!("{first} {second}");
     if call.cluster_name() != cluster {
-        return Err(Obstacle::OtherCluster { command, cluster: call.cluster_name().to_owned() });
+        return Err(Obstacle::OtherCluster {
+            command,
+            cluster: call.cluster_name().to_owned(),
+        });
     }
 
     let flag = if let Some(flag) = call.unsupported_flag(supported) {
@@ -163,34 +216,56 @@ fn join_step(call: &Call) -> Result<String, Obstacle> {
 }
 
 fn exec_step(call: &Call) -> Result<String, Obstacle> {
-    let [_, node, command @ ..] = call.words.as_slice() else { return Err(Obstacle::Arguments("exec")) };
+    let [_, node, command @ ..] = call.words.as_slice() else {
+        return Err(Obstacle::Arguments("exec"));
+    };
     let nodes = selector(node).unwrap_or_else(|| node.clone());
-    Ok(format!("exec: {{nodes: {}, command: {}}}", quoted_in_flow(&nodes), flow_list(&[command, &call.rest].concat())))
+    Ok(format!(
+        "exec: {{nodes: {}, command: {}}}",
+        quoted_in_flow(&nodes),
+        flow_list(&[command, &call.rest].concat())
+    ))
 }
 
 fn copy_step(call: &Call) -> Result<String, Obstacle> {
     refuse_own_folder(call)?;
-    let [_, from, to] = call.words.as_slice() else { return Err(Obstacle::Arguments("cp")) };
-    Ok(format!("copy: {{from: {}, to: {}}}", quoted_in_flow(from), quoted_in_flow(to)))
+    let [_, from, to] = call.words.as_slice() else {
+        return Err(Obstacle::Arguments("cp"));
+    };
+    Ok(format!(
+        "copy: {{from: {}, to: {}}}",
+        quoted_in_flow(from),
+        quoted_in_flow(to)
+    ))
 }
 
 fn export_step(call: &Call) -> Result<String, Obstacle> {
     refuse_own_folder(call)?;
     Ok(match call.words.as_slice() {
-        [_, _, dir] if !is_artifacts_folder(dir) => format!("export: {{to: {}}}", quoted_in_flow(dir)),
+        [_, _, dir] if !is_artifacts_folder(dir) => {
+            format!("export: {{to: {}}}", quoted_in_flow(dir))
+        }
         _ => "export: {}".to_owned(),
     })
 }
 
 /// Steps have no `dir`, so relative paths would mean other files.
 fn refuse_own_folder(call: &Call) -> Result<(), Obstacle> {
-    if call.has_dir { Err(Obstacle::OwnFolder(call.subcommand().0.to_owned())) } else { Ok(()) }
+    if call.has_dir {
+        Err(Obstacle::OwnFolder(call.subcommand().0.to_owned()))
+    } else {
+        Ok(())
+    }
 }
 
 /// The selector for `--only-node`.
 fn only_node(call: &Call) -> Result<Option<String>, Obstacle> {
-    let Some(node) = call.flag("only-node") else { return Ok(None) };
-    selector(node).map(Some).ok_or_else(|| Obstacle::Node(node.to_owned()))
+    let Some(node) = call.flag("only-node") else {
+        return Ok(None);
+    };
+    selector(node)
+        .map(Some)
+        .ok_or_else(|| Obstacle::Node(node.to_owned()))
 }
 
 /// `cp2` for a container whose name is `control-plane-2`, or ends with `-control-plane-2`.
@@ -199,12 +274,17 @@ fn selector(container: &str) -> Option<String> {
     let number: u8 = number.parse().ok()?;
 
     let has_role = |role: &str| name == role || name.ends_with(&format!("-{role}"));
-    let (_, prefix) = [("control-plane", "cp"), ("worker", "worker")].into_iter().find(|(role, _)| has_role(role))?;
+    let (_, prefix) = [("control-plane", "cp"), ("worker", "worker")]
+        .into_iter()
+        .find(|(role, _)| has_role(role))?;
     Some(format!("{prefix}{number}"))
 }
 
 fn is_artifacts_folder(text: &str) -> bool {
-    let action = text.trim().strip_prefix("{{").and_then(|rest| rest.strip_suffix("}}"));
+    let action = text
+        .trim()
+        .strip_prefix("{{")
+        .and_then(|rest| rest.strip_suffix("}}"));
     action.is_some_and(|action| action.trim_matches('-').trim() == ".env.ARTIFACTS")
 }
 
@@ -213,7 +293,11 @@ mod tests {
     use super::*;
 
     fn kinder(line: &str) -> Command {
-        Command { program: "kinder".into(), args: line.split(' ').map(str::to_owned).collect(), has_dir: false }
+        Command {
+            program: "kinder".into(),
+            args: line.split(' ').map(str::to_owned).collect(),
+            has_dir: false,
+        }
     }
 
     fn recognise_lines(lines: &[&str]) -> Result<Steps, Obstacle> {
@@ -223,15 +307,42 @@ mod tests {
     #[test]
     fn commands_become_steps() {
         let table = [
-            ("create cluster --name=x --image=i --control-plane-nodes=3 --loglevel=debug", Some("create: {}")),
-            ("do kubeadm-init --name x --copy-certs=auto --kubeadm-verbosity=6", Some("init: {}")),
-            ("do kubeadm-join --name=x --only-node=x-worker-2", Some("join: {nodes: worker2, order: serial}")),
-            ("do kubeadm-join --name=x", Some("join: {order: serial, allowEmpty: true}")),
-            ("exec --name=x @cp* /script --loglevel=debug", Some("exec: {nodes: '@cp*', command: [/script]}")),
-            ("exec --name=x cp1 -- ls -l", Some("exec: {nodes: cp1, command: [ls, '-l']}")),
-            ("exec --name=x worker-1 id", Some("exec: {nodes: worker1, command: [id]}")),
-            ("cp --name=x ./a @cp*:/kinder/a", Some("copy: {from: ./a, to: '@cp*:/kinder/a'}")),
-            ("export logs --name=x {{.env.ARTIFACTS}}", Some("export: {}")),
+            (
+                "create cluster --name=x --image=i --control-plane-nodes=3 --loglevel=debug",
+                Some("create: {}"),
+            ),
+            (
+                "do kubeadm-init --name x --copy-certs=auto --kubeadm-verbosity=6",
+                Some("init: {}"),
+            ),
+            (
+                "do kubeadm-join --name=x --only-node=x-worker-2",
+                Some("join: {nodes: worker2, order: serial}"),
+            ),
+            (
+                "do kubeadm-join --name=x",
+                Some("join: {order: serial, allowEmpty: true}"),
+            ),
+            (
+                "exec --name=x @cp* /script --loglevel=debug",
+                Some("exec: {nodes: '@cp*', command: [/script]}"),
+            ),
+            (
+                "exec --name=x cp1 -- ls -l",
+                Some("exec: {nodes: cp1, command: [ls, '-l']}"),
+            ),
+            (
+                "exec --name=x worker-1 id",
+                Some("exec: {nodes: worker1, command: [id]}"),
+            ),
+            (
+                "cp --name=x ./a @cp*:/kinder/a",
+                Some("copy: {from: ./a, to: '@cp*:/kinder/a'}"),
+            ),
+            (
+                "export logs --name=x {{.env.ARTIFACTS}}",
+                Some("export: {}"),
+            ),
             ("export logs --name=x ./logs", Some("export: {to: ./logs}")),
             ("do cluster-info --name=x", None),
             ("test e2e --name=x --parallel", None),
@@ -248,13 +359,25 @@ mod tests {
 
     #[test]
     fn what_steps_do_in_another_way_is_noted() {
-        let steps = recognise_lines(&["create cluster", "do kubeadm-init -v 6 --wait=10m", "do kubeadm-join"]).expect("all have steps");
+        let steps = recognise_lines(&[
+            "create cluster",
+            "do kubeadm-init -v 6 --wait=10m",
+            "do kubeadm-join",
+        ])
+        .expect("all have steps");
         for flag in ["--copy-certs=auto", "--kubeadm-verbosity", "--wait"] {
-            assert!(steps.notes.iter().any(|note| note.contains(flag)), "{flag}: {steps:?}");
+            assert!(
+                steps.notes.iter().any(|note| note.contains(flag)),
+                "{flag}: {steps:?}"
+            );
         }
         assert_eq!(steps.cluster, ["name: kind", "discovery: token"]);
 
-        let steps = recognise_lines(&["create cluster", "do kubeadm-init --copy-certs=auto --loglevel=debug"]).expect("all have steps");
+        let steps = recognise_lines(&[
+            "create cluster",
+            "do kubeadm-init --copy-certs=auto --loglevel=debug",
+        ])
+        .expect("all have steps");
         assert!(steps.notes.is_empty(), "{steps:?}");
         assert_eq!(steps.cluster, ["name: kind"]);
     }
@@ -263,13 +386,28 @@ mod tests {
     fn one_command_without_a_step_keeps_all() {
         let (create, init) = ("create cluster", "do kubeadm-init");
         let table: [(&[&str], &str); 10] = [
-            (&[create, init, "do kubeadm-join --discovery-mode=file"], "has --discovery-mode=file"),
-            (&[create, init, "do kubeadm-join --copy-certs=none"], "has --copy-certs=none"),
+            (
+                &[create, init, "do kubeadm-join --discovery-mode=file"],
+                "has --discovery-mode=file",
+            ),
+            (
+                &[create, init, "do kubeadm-join --copy-certs=none"],
+                "has --copy-certs=none",
+            ),
             (&[create, init, "do kubeadm-join --wait=0s"], "has --wait"),
-            (&[create, init, "do kubeadm-upgrade --upgrade-version=v1"], "runs kubeadm-upgrade"),
-            (&[create, init, "delete cluster --name=y"], "another cluster"),
+            (
+                &[create, init, "do kubeadm-upgrade --upgrade-version=v1"],
+                "runs kubeadm-upgrade",
+            ),
+            (
+                &[create, init, "delete cluster --name=y"],
+                "another cluster",
+            ),
             (&[create, init, "create cluster --name=y"], "several tasks"),
-            (&["create cluster --external-etcd", init], "has --external-etcd"),
+            (
+                &["create cluster --external-etcd", init],
+                "has --external-etcd",
+            ),
             (&[init], "no task makes a cluster"),
             (&[create], "no task runs kubeadm-init"),
             (&[init, create], "comes before"),

@@ -27,18 +27,30 @@ pub(super) enum Kind {
 pub(super) fn write_field(field: &Field<'_>, key: &str, kind: Kind) -> String {
     let entry = field.entry;
     // blank lines at the end of a block scalar would be lost
-    let ends_with_blank_line = matches!(&entry.node.value, Value::Scalar(scalar) if scalar.text.ends_with("\n\n"));
+    let ends_with_blank_line =
+        matches!(&entry.node.value, Value::Scalar(scalar) if scalar.text.ends_with("\n\n"));
     if !field.keeps_lines || ends_with_blank_line {
-        return format!("{}: {}\n", quoted(key), write_on_one_line(&entry.node, kind));
+        return format!(
+            "{}: {}\n",
+            quoted(key),
+            write_on_one_line(&entry.node, kind)
+        );
     }
 
-    let mut editor = Editor { source: field.source, kind, edits: Vec::new() };
+    let mut editor = Editor {
+        source: field.source,
+        kind,
+        edits: Vec::new(),
+    };
     if field.source[entry.at.start..entry.at.end].trim_matches(['"', '\'']) != key {
         editor.replace(entry.at.start..entry.at.end, quoted(key));
     }
     editor.edit_value(&entry.node, entry.at.end);
 
-    dedent(&editor.apply(field.range.clone()), column(field.source, field.range.start))
+    dedent(
+        &editor.apply(field.range.clone()),
+        column(field.source, field.range.start),
+    )
 }
 
 /// Collects changes to the text of a file.
@@ -75,7 +87,9 @@ impl Editor<'_> {
         }
 
         let is_plain = scalar.style == Style::Plain;
-        let is_omitted = is_plain && plain(&scalar.text) == Plain::Null && (scalar.text.is_empty() || !written.starts_with(&scalar.text));
+        let is_omitted = is_plain
+            && plain(&scalar.text) == Plain::Null
+            && (scalar.text.is_empty() || !written.starts_with(&scalar.text));
         let differs = !means_the_same(node, scalar, self.kind);
         let converted = convert_scalar(node, scalar, self.kind);
 
@@ -106,7 +120,10 @@ impl Editor<'_> {
     fn escape_templates(&mut self, start: usize, scalar: &Text) {
         let count = scalar.text.matches("{{").count();
         for (offset, braces) in self.source[start..].match_indices("{{").take(count) {
-            self.replace(start + offset..start + offset + braces.len(), escape_templates(braces));
+            self.replace(
+                start + offset..start + offset + braces.len(),
+                escape_templates(braces),
+            );
         }
     }
 
@@ -130,10 +147,21 @@ impl Editor<'_> {
 /// Does version 2 read the scalar as version 1 does?
 fn means_the_same(node: &Node, scalar: &Text, kind: Kind) -> bool {
     match kind {
-        Kind::Template => scalar.style != Style::Plain || (scalar_text(scalar) == scalar.text && plain(&scalar.text) != Plain::Null),
-        Kind::Literal => !scalar.text.contains("{{") && means_the_same(node, scalar, Kind::Template),
-        Kind::Boolean => matches!(scalar.text.as_str(), "true" | "True" | "TRUE" | "false" | "False" | "FALSE"),
-        Kind::Timeout => scalar.text.parse::<Span>().is_ok_and(|span| span.0 == task_limit(node)),
+        Kind::Template => {
+            scalar.style != Style::Plain
+                || (scalar_text(scalar) == scalar.text && plain(&scalar.text) != Plain::Null)
+        }
+        Kind::Literal => {
+            !scalar.text.contains("{{") && means_the_same(node, scalar, Kind::Template)
+        }
+        Kind::Boolean => matches!(
+            scalar.text.as_str(),
+            "true" | "True" | "TRUE" | "false" | "False" | "FALSE"
+        ),
+        Kind::Timeout => scalar
+            .text
+            .parse::<Span>()
+            .is_ok_and(|span| span.0 == task_limit(node)),
         Kind::Version => false,
     }
 }
@@ -143,7 +171,9 @@ fn convert_scalar(node: &Node, scalar: &Text, kind: Kind) -> String {
     match kind {
         Kind::Template => quoted(&scalar_text(scalar)),
         Kind::Literal => quoted(&escape_templates(&scalar_text(scalar))),
-        Kind::Boolean => (scalar.style == Style::Plain && plain(&scalar.text) == Plain::Bool(true)).to_string(),
+        Kind::Boolean => {
+            (scalar.style == Style::Plain && plain(&scalar.text) == Plain::Bool(true)).to_string()
+        }
         Kind::Timeout => write_duration(task_limit(node)),
         Kind::Version => "2".into(),
     }
@@ -151,21 +181,36 @@ fn convert_scalar(node: &Node, scalar: &Text, kind: Kind) -> String {
 
 /// In the largest unit that needs no fraction.
 fn write_duration(duration: Duration) -> String {
-    const UNITS: [(&str, u128); 5] =
-        [("h", 3_600_000_000_000), ("m", 60_000_000_000), ("s", 1_000_000_000), ("ms", 1_000_000), ("us", 1_000)];
+    const UNITS: [(&str, u128); 5] = [
+        ("h", 3_600_000_000_000),
+        ("m", 60_000_000_000),
+        ("s", 1_000_000_000),
+        ("ms", 1_000_000),
+        ("us", 1_000),
+    ];
 
     let nanoseconds = duration.as_nanos();
-    let (unit, factor) = UNITS.into_iter().find(|(_, factor)| nanoseconds.is_multiple_of(*factor)).unwrap_or(("ns", 1));
+    let (unit, factor) = UNITS
+        .into_iter()
+        .find(|(_, factor)| nanoseconds.is_multiple_of(*factor))
+        .unwrap_or(("ns", 1));
     format!("{}{unit}", nanoseconds / factor)
 }
 
 /// Writes a value from the tree alone.
 fn write_on_one_line(node: &Node, kind: Kind) -> String {
     match &node.value {
-        Value::Scalar(scalar) if scalar.style == Style::Plain && means_the_same(node, scalar, kind) => scalar.text.clone(),
+        Value::Scalar(scalar)
+            if scalar.style == Style::Plain && means_the_same(node, scalar, kind) =>
+        {
+            scalar.text.clone()
+        }
         Value::Scalar(scalar) => convert_scalar(node, scalar, kind),
         Value::List(items) => {
-            let items: Vec<String> = items.iter().map(|item| write_list_item(item, kind)).collect();
+            let items: Vec<String> = items
+                .iter()
+                .map(|item| write_list_item(item, kind))
+                .collect();
             format!("[{}]", items.join(", "))
         }
         Value::Map(_) => "{}".into(),

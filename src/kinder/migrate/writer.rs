@@ -26,18 +26,34 @@ pub(super) fn write_workflow(file: &File, steps: &Steps, layout: Layout) -> Stri
     }
 
     for key in ["vars", "env"] {
-        text += &section(key, &write_variables(file, key, layout, &mut BTreeSet::new()));
+        text += &section(
+            key,
+            &write_variables(file, key, layout, &mut BTreeSet::new()),
+        );
     }
     text += &section("cluster", &lines(&steps.cluster));
 
-    let mut tasks = TaskWriter { steps, layout, count: 0, names: BTreeSet::new() };
+    let mut tasks = TaskWriter {
+        steps,
+        layout,
+        count: 0,
+        names: BTreeSet::new(),
+    };
     text + "tasks:\n" + &tasks.write_tasks(file)
 }
 
 /// The entries of `vars` or `env` of a file, then those of its imports. Of two with one name, the first counts.
-fn write_variables(file: &File, key: &str, layout: Layout, defined: &mut BTreeSet<String>) -> String {
+fn write_variables(
+    file: &File,
+    key: &str,
+    layout: Layout,
+    defined: &mut BTreeSet<String>,
+) -> String {
     let mut text = String::new();
-    for map in top_fields(file, layout).iter().filter(|field| field.has_key(key)) {
+    for map in top_fields(file, layout)
+        .iter()
+        .filter(|field| field.has_key(key))
+    {
         text += &lines(&map.comments);
         text += &lines(map.comment_after_key());
 
@@ -76,7 +92,12 @@ struct TaskKey {
 
 impl TaskWriter<'_> {
     fn write_tasks(&mut self, file: &File) -> String {
-        let Some(tasks) = top_fields(file, self.layout).into_iter().find(|field| field.has_key("tasks")) else { return String::new() };
+        let Some(tasks) = top_fields(file, self.layout)
+            .into_iter()
+            .find(|field| field.has_key("tasks"))
+        else {
+            return String::new();
+        };
         let mut text = lines(&tasks.comments) + &lines(tasks.comment_after_key());
 
         let list = tasks.list();
@@ -113,7 +134,10 @@ impl TaskWriter<'_> {
 
         let mut keys = Vec::new();
         if old_name.is_empty() {
-            keys.push(TaskKey { comments: Vec::new(), text: format!("name: {name}\n") });
+            keys.push(TaskKey {
+                comments: Vec::new(),
+                text: format!("name: {name}\n"),
+            });
         }
         for field in &task.fields {
             if !field.has_key("name") || name == old_name {
@@ -123,7 +147,10 @@ impl TaskWriter<'_> {
             }
         }
         if value(task.node, "timeout").is_none() {
-            keys.push(TaskKey { comments: Vec::new(), text: DEFAULT_TIMEOUT.to_owned() });
+            keys.push(TaskKey {
+                comments: Vec::new(),
+                text: DEFAULT_TIMEOUT.to_owned(),
+            });
         }
         write_list_item(&keys)
     }
@@ -131,7 +158,11 @@ impl TaskWriter<'_> {
     /// In version 2, each task has a name of one line that no other task has.
     fn choose_name(&mut self, old_name: &str) -> String {
         let one_line = old_name.trim().replace(char::is_control, " ");
-        let base = if one_line.is_empty() { format!("step {}", self.count) } else { one_line };
+        let base = if one_line.is_empty() {
+            format!("step {}", self.count)
+        } else {
+            one_line
+        };
 
         let mut name = base.clone();
         let mut number = 1;
@@ -144,13 +175,22 @@ impl TaskWriter<'_> {
 }
 
 fn rename(field: &Field<'_>, name: &str) -> TaskKey {
-    let comment = field.comment_after_value().map(|comment| format!("   {comment}")).unwrap_or_default();
-    TaskKey { comments: field.comments.clone(), text: format!("name: {}{comment}\n", quoted(&escape_templates(name))) }
+    let comment = field
+        .comment_after_value()
+        .map(|comment| format!("   {comment}"))
+        .unwrap_or_default();
+    TaskKey {
+        comments: field.comments.clone(),
+        text: format!("name: {}{comment}\n", quoted(&escape_templates(name))),
+    }
 }
 
 /// `step` replaces the task's command. `None` for a key that has no effect.
 fn convert_key(field: &Field<'_>, step: Option<&str>) -> Option<TaskKey> {
-    let replace_by = |text: String| TaskKey { comments: [field.comments.clone(), field.inner_comments()].concat(), text };
+    let replace_by = |text: String| TaskKey {
+        comments: [field.comments.clone(), field.inner_comments()].concat(),
+        text,
+    };
 
     let (key, kind) = match (field.entry.key.to_ascii_lowercase().as_str(), step) {
         ("cmd", Some(step)) => return Some(replace_by(format!("{step}\n"))),
@@ -165,7 +205,10 @@ fn convert_key(field: &Field<'_>, step: Option<&str>) -> Option<TaskKey> {
         ("timeout", _) => ("timeout", Kind::Timeout),
         _ => return None,
     };
-    Some(TaskKey { comments: field.comments.clone(), text: write_field(field, key, kind) })
+    Some(TaskKey {
+        comments: field.comments.clone(),
+        text: write_field(field, key, kind),
+    })
 }
 
 fn write_list_item(keys: &[TaskKey]) -> String {
@@ -187,7 +230,11 @@ fn write_list_item(keys: &[TaskKey]) -> String {
 
 /// A key at the top of the file; nothing if its body is empty.
 fn section(key: &str, body: &str) -> String {
-    if body.is_empty() { String::new() } else { format!("{key}:\n{}", indent(body)) }
+    if body.is_empty() {
+        String::new()
+    } else {
+        format!("{key}:\n{}", indent(body))
+    }
 }
 
 /// Ends each line with a newline.
@@ -201,5 +248,11 @@ fn lines(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
 }
 
 fn indent(text: &str) -> String {
-    lines(text.lines().map(|line| if line.trim().is_empty() { String::new() } else { format!("  {line}") }))
+    lines(text.lines().map(|line| {
+        if line.trim().is_empty() {
+            String::new()
+        } else {
+            format!("  {line}")
+        }
+    }))
 }

@@ -60,14 +60,24 @@ pub struct Bounds {
 
 impl Bounds {
     fn from(least: Duration) -> Self {
-        Self { least, most: least + ORDINARY }
+        Self {
+            least,
+            most: least + ORDINARY,
+        }
     }
 }
 
 /// How one join ends.
 enum End {
-    Joins { least: Duration, slack: Duration },
-    Fails { text: &'static str, residue: Option<Residue>, least: Duration },
+    Joins {
+        least: Duration,
+        slack: Duration,
+    },
+    Fails {
+        text: &'static str,
+        residue: Option<Residue>,
+        least: Duration,
+    },
 }
 
 /// How the joins of these nodes will end.
@@ -88,19 +98,40 @@ pub fn predict(nodes: Vec<String>, before: Before) -> Result<Prediction, String>
     for _ in 0..before.joiners {
         match rules.one(&now, &mut used)? {
             End::Joins { least, slack } => {
-                let bounds = Bounds { least, most: least + ORDINARY + slack };
-                took = Some(took.map_or(bounds, |took| Bounds { least: took.least.min(least), most: took.most.max(bounds.most) }));
+                let bounds = Bounds {
+                    least,
+                    most: least + ORDINARY + slack,
+                };
+                took = Some(took.map_or(bounds, |took| Bounds {
+                    least: took.least.min(least),
+                    most: took.most.max(bounds.most),
+                }));
                 succeed += 1;
                 now.voters += 1;
             }
-            End::Fails { text, residue, least } => {
-                fails = Some(Failure { texts: vec![text], residue, took: Bounds::from(least) });
+            End::Fails {
+                text,
+                residue,
+                least,
+            } => {
+                fails = Some(Failure {
+                    texts: vec![text],
+                    residue,
+                    took: Bounds::from(least),
+                });
                 break;
             }
         }
     }
     let took = took.unwrap_or(Bounds::from(Duration::ZERO));
-    let mut prediction = Prediction { nodes, before, succeed: (succeed, succeed), took, fails, rules: Vec::new() };
+    let mut prediction = Prediction {
+        nodes,
+        before,
+        succeed: (succeed, succeed),
+        took,
+        fails,
+        rules: Vec::new(),
+    };
     if prediction.before.at_once && prediction.before.joiners > 1 && prediction.fails.is_none() {
         rules.queue(&mut prediction, &mut used);
     }
@@ -119,21 +150,42 @@ impl Rules {
     fn of(before: &Before) -> Result<Self, String> {
         let policy = Policy::of(&before.kubeadm)?;
         if policy.stages().is_err() {
-            return Err(format!("kubeadm {} waits for its kubelet before etcd; predictions need 1.33 or newer", before.kubeadm));
+            return Err(format!(
+                "kubeadm {} waits for its kubelet before etcd; predictions need 1.33 or newer",
+                before.kubeadm
+            ));
         }
         let etcd = etcd::Rules::of(&before.etcd)?;
         if !etcd.lists_by_quorum() {
-            return Err(format!("member lists of etcd {} need no quorum; predictions need 3.5 or newer", before.etcd));
+            return Err(format!(
+                "member lists of etcd {} need no quorum; predictions need 3.5 or newer",
+                before.etcd
+            ));
         }
-        Ok(Self { health: policy.health(), etcd })
+        Ok(Self {
+            health: policy.health(),
+            etcd,
+        })
     }
 
     /// One join by itself.
     fn one(&self, before: &Before, used: &mut Vec<&'static str>) -> Result<End, String> {
-        let Before { voters, down, own, limits, .. } = *before;
+        let Before {
+            voters,
+            down,
+            own,
+            limits,
+            ..
+        } = *before;
         let up = voters.saturating_sub(down);
         let call = limits.etcd_api_call;
-        let fails = |text, residue, least| Ok(End::Fails { text, residue, least });
+        let fails = |text, residue, least| {
+            Ok(End::Fails {
+                text,
+                residue,
+                least,
+            })
+        };
         if up < etcd::quorum(voters) {
             used.push("quorum");
             return fails(kubeadm::NO_API_SERVER, None, limits.discovery);
@@ -157,27 +209,53 @@ impl Rules {
         match own {
             Own::Nothing if up < self.etcd.connections_needed(voters) => {
                 used.push("connected");
-                return fails(Refusal::UnhealthyCluster.text(), Some(Residue::None), spent + call);
+                return fails(
+                    Refusal::UnhealthyCluster.text(),
+                    Some(Residue::None),
+                    spent + call,
+                );
             }
             Own::Nothing if before.stale >= before.limit => {
                 used.push("learner-limit");
-                return fails(Refusal::TooManyLearners.text(), Some(Residue::None), spent + call);
+                return fails(
+                    Refusal::TooManyLearners.text(),
+                    Some(Residue::None),
+                    spent + call,
+                );
             }
             Own::Nothing => {}
             Own::Unstarted | Own::Wiped { .. } => used.push("reuse"),
         }
-        if let Own::Wiped { learner, followed, in_sync } = own {
+        if let Own::Wiped {
+            learner,
+            followed,
+            in_sync,
+        } = own
+        {
             match (learner, followed, in_sync) {
-                (_, None, _) => return Err("it is not known which leader the node's old member followed".into()),
+                (_, None, _) => {
+                    return Err(
+                        "it is not known which leader the node's old member followed".into(),
+                    );
+                }
                 (_, Some(false), _) => {
                     used.push("new-leader");
-                    return Ok(End::Joins { least: spent, slack: Duration::ZERO });
+                    return Ok(End::Joins {
+                        least: spent,
+                        slack: Duration::ZERO,
+                    });
                 }
                 (false, Some(true), _) => return Ok(self.never_runs(before, spent, used)),
-                (true, Some(true), None) => return Err("it is not known how far behind the node's old learner is".into()),
+                (true, Some(true), None) => {
+                    return Err("it is not known how far behind the node's old learner is".into());
+                }
                 (true, Some(true), Some(false)) => {
                     used.extend(["stale-match", "dead-promotion"]);
-                    return fails(Refusal::NotInSync.text(), Some(Residue::NamedLearner), spent + call);
+                    return fails(
+                        Refusal::NotInSync.text(),
+                        Some(Residue::NamedLearner),
+                        spent + call,
+                    );
                 }
                 (true, Some(true), Some(true)) if voters > 1 => {
                     used.push("dead-promotion");
@@ -186,15 +264,25 @@ impl Rules {
                 // the leader loses its quorum, steps down, and leads again in a new term, where it sends the whole log
                 (true, Some(true), Some(true)) => {
                     used.extend(["stale-match", "dead-promotion", "new-leader"]);
-                    return Ok(End::Joins { least: spent, slack: (call + BETWEEN) * TRIES });
+                    return Ok(End::Joins {
+                        least: spent,
+                        slack: (call + BETWEEN) * TRIES,
+                    });
                 }
             }
         }
         if before.no_space {
             used.push("local-api-server");
-            return fails(kubeadm::NO_CERTIFICATE, Some(Residue::Voter), limits.tls_bootstrap);
+            return fails(
+                kubeadm::NO_CERTIFICATE,
+                Some(Residue::Voter),
+                limits.tls_bootstrap,
+            );
         }
-        Ok(End::Joins { least: spent * 2, slack: Duration::ZERO })
+        Ok(End::Joins {
+            least: spent * 2,
+            slack: Duration::ZERO,
+        })
     }
 
     /// A member that ends at each start. kubeadm notices it after the promotion only where it waits for each voter.
@@ -203,10 +291,18 @@ impl Rules {
         let (call, residue) = (before.limits.etcd_api_call, Some(Residue::Voter));
         if self.health == Health::Each {
             used.push("health-each");
-            return End::Fails { text: kubeadm::ETCD_UNAVAILABLE, residue, least: (call + BETWEEN) * (TRIES - 1) + call };
+            return End::Fails {
+                text: kubeadm::ETCD_UNAVAILABLE,
+                residue,
+                least: (call + BETWEEN) * (TRIES - 1) + call,
+            };
         }
         used.push("local-api-server");
-        End::Fails { text: kubeadm::NO_CERTIFICATE, residue, least: spent + before.limits.tls_bootstrap }
+        End::Fails {
+            text: kubeadm::NO_CERTIFICATE,
+            residue,
+            least: spent + before.limits.tls_bootstrap,
+        }
     }
 
     /// Which of several parallel joins get the learner slot in time.
@@ -219,7 +315,11 @@ impl Rules {
         let (mut least, mut most) = (1, 1);
         for joined in 1..before.joiners {
             let voters = before.voters + joined;
-            fastest += if self.etcd.connections_needed(voters) == voters { CONNECTED_FOR } else { SLOT_LEAST };
+            fastest += if self.etcd.connections_needed(voters) == voters {
+                CONNECTED_FOR
+            } else {
+                SLOT_LEAST
+            };
             slowest += SLOT_MOST;
             most += usize::from(fastest <= last);
             least += usize::from(slowest <= call);
@@ -228,8 +328,15 @@ impl Rules {
         prediction.took.most += call;
         if least < before.joiners {
             used.push("slot");
-            let texts = vec![Refusal::TooManyLearners.text(), Refusal::UnhealthyCluster.text()];
-            prediction.fails = Some(Failure { texts, residue: Some(Residue::None), took: Bounds::from(call) });
+            let texts = vec![
+                Refusal::TooManyLearners.text(),
+                Refusal::UnhealthyCluster.text(),
+            ];
+            prediction.fails = Some(Failure {
+                texts,
+                residue: Some(Residue::None),
+                took: Bounds::from(call),
+            });
         }
     }
 }
@@ -256,7 +363,9 @@ impl fmt::Display for Bounds {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let texts: Vec<String> = self.texts.iter().map(|text| format!("{text:?}")).collect();
-        let left = self.residue.map_or("no quorum to tell what", Residue::as_str);
+        let left = self
+            .residue
+            .map_or("no quorum to tell what", Residue::as_str);
         write!(f, "{}, leaves {left}, in {}", texts.join(" or "), self.took)
     }
 }
@@ -270,8 +379,16 @@ impl fmt::Display for Prediction {
             (Some(failure), 1) => write!(f, "fails with {failure}"),
             (Some(failure), of) if most == 0 => write!(f, "all {of} fail with {failure}"),
             (Some(failure), of) => {
-                let many = if least == most { least.to_string() } else { format!("{least} to {most}") };
-                write!(f, "{many} of {of} join, each in {}; the others fail with {failure}", self.took)
+                let many = if least == most {
+                    least.to_string()
+                } else {
+                    format!("{least} to {most}")
+                };
+                write!(
+                    f,
+                    "{many} of {of} join, each in {}; the others fail with {failure}",
+                    self.took
+                )
             }
         }
     }

@@ -63,15 +63,26 @@ impl Situation {
 
     /// The voters that have started: kubeadm's client asks these.
     pub(super) fn started_voters(&self) -> impl Iterator<Item = &Member> {
-        self.list.iter().filter(|member| !member.learner && member.started())
+        self.list
+            .iter()
+            .filter(|member| !member.learner && member.started())
     }
 
     /// The node that a member runs on.
     pub(super) fn node_of(&self, member: &Member) -> Option<&Asked> {
         let own = |asked: &&Asked| matches!(&asked.reply, Reply::Status(status) if status.id == member.id);
-        let address = |asked: &&Asked| asked.address.parse().is_ok_and(|address| member.is_at(address));
+        let address = |asked: &&Asked| {
+            asked
+                .address
+                .parse()
+                .is_ok_and(|address| member.is_at(address))
+        };
         let name = |asked: &&Asked| member.started() && asked.node == member.name;
-        self.nodes.iter().find(own).or_else(|| self.nodes.iter().find(address)).or_else(|| self.nodes.iter().find(name))
+        self.nodes
+            .iter()
+            .find(own)
+            .or_else(|| self.nodes.iter().find(address))
+            .or_else(|| self.nodes.iter().find(name))
     }
 
     /// What a member answers; `None` if its node has another member.
@@ -83,13 +94,18 @@ impl Situation {
 
     /// The voters that answer, each with its node.
     pub(super) fn answering(&self) -> impl Iterator<Item = (&Member, &Asked, &MemberStatus)> {
-        self.list.iter().filter(|member| !member.learner).filter_map(|member| {
-            let asked = self.node_of(member)?;
-            match &asked.reply {
-                Reply::Status(status) if status.id == member.id => Some((member, asked, status.as_ref())),
-                _ => None,
-            }
-        })
+        self.list
+            .iter()
+            .filter(|member| !member.learner)
+            .filter_map(|member| {
+                let asked = self.node_of(member)?;
+                match &asked.reply {
+                    Reply::Status(status) if status.id == member.id => {
+                        Some((member, asked, status.as_ref()))
+                    }
+                    _ => None,
+                }
+            })
     }
 
     /// The errors that voters report.
@@ -99,45 +115,81 @@ impl Situation {
 
     /// How kubeadm judges etcd's health; both ways if its version is not known.
     pub(super) fn health(&self) -> Vec<Health> {
-        Policy::of(&self.kubeadm).map_or(vec![Health::Each, Health::Majority], |policy| vec![policy.health()])
+        Policy::of(&self.kubeadm).map_or(vec![Health::Each, Health::Majority], |policy| {
+            vec![policy.health()]
+        })
     }
 
     /// How many learners etcd takes. Each member judges by its own flag, so the lowest one decides.
     pub(super) fn max_learners(&self) -> Result<usize, String> {
-        let flags = self.answering().map(|(_, asked, status)| match etcd::Rules::of(&status.version) {
-            Ok(rules) if !rules.knows_max_learners() => Ok(etcd::MAX_LEARNERS),
-            _ => asked.max_learners.clone(),
-        });
-        flags.collect::<Result<Vec<usize>, String>>()?.into_iter().min().ok_or_else(|| "no voter answers".to_owned())
+        let flags =
+            self.answering().map(
+                |(_, asked, status)| match etcd::Rules::of(&status.version) {
+                    Ok(rules) if !rules.knows_max_learners() => Ok(etcd::MAX_LEARNERS),
+                    _ => asked.max_learners.clone(),
+                },
+            );
+        flags
+            .collect::<Result<Vec<usize>, String>>()?
+            .into_iter()
+            .min()
+            .ok_or_else(|| "no voter answers".to_owned())
     }
 
     /// How the joins of these nodes will end, in parallel or one after the other.
     ///
     /// # Errors
     /// What could not be seen, or is not covered by any rule.
-    pub fn predict(&self, joining: Vec<String>, at_once: bool, limits: Limits) -> Result<Prediction, String> {
+    pub fn predict(
+        &self,
+        joining: Vec<String>,
+        at_once: bool,
+        limits: Limits,
+    ) -> Result<Prediction, String> {
         let before = self.before(&joining, at_once, limits)?;
         predict(joining, before)
     }
 
     /// The situation that these joins meet.
-    pub(super) fn before(&self, joining: &[String], at_once: bool, limits: Limits) -> Result<Before, String> {
+    pub(super) fn before(
+        &self,
+        joining: &[String],
+        at_once: bool,
+        limits: Limits,
+    ) -> Result<Before, String> {
         let (voters, down) = (self.voters(), self.silent_voters()?);
         let has_quorum = voters - down >= etcd::quorum(voters);
         match &self.settled {
             _ if voters == 0 => return Err("no member gives a member list".into()),
-            Err(why) if has_quorum => return Err(format!("most voters answer, but none gives a member list: {why}")),
-            Ok(()) if !has_quorum => return Err("etcd has a quorum, though most voters do not answer".into()),
+            Err(why) if has_quorum => {
+                return Err(format!(
+                    "most voters answer, but none gives a member list: {why}"
+                ));
+            }
+            Ok(()) if !has_quorum => {
+                return Err("etcd has a quorum, though most voters do not answer".into());
+            }
             _ => {}
         }
-        let versions: BTreeSet<&str> = self.answering().map(|(.., status)| status.version.as_str()).collect();
+        let versions: BTreeSet<&str> = self
+            .answering()
+            .map(|(.., status)| status.version.as_str())
+            .collect();
         let versions: Vec<&str> = versions.into_iter().collect();
         let etcd = match versions[..] {
             [one] => one.to_owned(),
             [] => return Err("no voter reports its version of etcd".into()),
-            _ => return Err(format!("voters run several versions of etcd: {}", versions.join(", "))),
+            _ => {
+                return Err(format!(
+                    "voters run several versions of etcd: {}",
+                    versions.join(", ")
+                ));
+            }
         };
-        if let Some(corrupt) = self.errors().find(|error| Alarm::of(error) == Some(Alarm::Corrupt)) {
+        if let Some(corrupt) = self
+            .errors()
+            .find(|error| Alarm::of(error) == Some(Alarm::Corrupt))
+        {
             return Err(format!("no rule covers {corrupt}"));
         }
         let (mut own, mut stale) = (Own::Nothing, 0);
@@ -145,11 +197,17 @@ impl Situation {
             let node = self.node_of(member);
             match node.filter(|asked| joining.contains(&asked.node)) {
                 Some(_) if joining.len() > 1 => {
-                    return Err(format!("several nodes are to join, but {} is a member of etcd already", member.label()));
+                    return Err(format!(
+                        "several nodes are to join, but {} is a member of etcd already",
+                        member.label()
+                    ));
                 }
                 Some(asked) => own = self.own(member, asked.last.as_ref()),
                 None if member.learner && node.is_some_and(|asked| asked.kubeadm_runs) => {
-                    return Err(format!("{} is a learner whose kubeadm is still running", member.label()));
+                    return Err(format!(
+                        "{} is a learner whose kubeadm is still running",
+                        member.label()
+                    ));
                 }
                 None => stale += usize::from(member.learner),
             }
@@ -160,9 +218,15 @@ impl Situation {
             voters,
             down,
             stale,
-            limit: if stale == 0 { etcd::MAX_LEARNERS } else { self.max_learners()? },
+            limit: if stale == 0 {
+                etcd::MAX_LEARNERS
+            } else {
+                self.max_learners()?
+            },
             own,
-            no_space: self.errors().any(|error| Alarm::of(error) == Some(Alarm::NoSpace)),
+            no_space: self
+                .errors()
+                .any(|error| Alarm::of(error) == Some(Alarm::NoSpace)),
             joiners: joining.len(),
             at_once,
             limits,
@@ -176,7 +240,9 @@ impl Situation {
             match self.reply_of(voter) {
                 Some(Reply::Status(_)) => {}
                 Some(Reply::Silent(_)) | None => down += 1,
-                Some(Reply::Unseen(why)) => return Err(format!("{} could not be asked: {why}", voter.label())),
+                Some(Reply::Unseen(why)) => {
+                    return Err(format!("{} could not be asked: {why}", voter.label()));
+                }
             }
         }
         Ok(down)
@@ -188,13 +254,23 @@ impl Situation {
             return Own::Unstarted;
         }
         let last = last.filter(|last| last.id == member.id);
-        let highest = |what: fn(&MemberStatus) -> u64| self.answering().map(|(.., status)| what(status)).max();
-        let followed = last.zip(highest(|status| status.term)).map(|(last, term)| last.term == term);
-        let in_sync = last.zip(highest(|status| status.index)).and_then(|(last, index)| {
-            let is_in_sync = etcd::is_in_sync(last.index, index);
-            // just above the limit, it depends on what is written until kubeadm asks for the promotion
-            (!is_in_sync || last.index * 100 >= index * 95).then_some(is_in_sync)
-        });
-        Own::Wiped { learner: member.learner, followed, in_sync }
+        let highest = |what: fn(&MemberStatus) -> u64| {
+            self.answering().map(|(.., status)| what(status)).max()
+        };
+        let followed = last
+            .zip(highest(|status| status.term))
+            .map(|(last, term)| last.term == term);
+        let in_sync = last
+            .zip(highest(|status| status.index))
+            .and_then(|(last, index)| {
+                let is_in_sync = etcd::is_in_sync(last.index, index);
+                // just above the limit, it depends on what is written until kubeadm asks for the promotion
+                (!is_in_sync || last.index * 100 >= index * 95).then_some(is_in_sync)
+            });
+        Own::Wiped {
+            learner: member.learner,
+            followed,
+            in_sync,
+        }
     }
 }

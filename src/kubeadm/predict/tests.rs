@@ -8,7 +8,13 @@ use crate::sys::clock::Stamp;
 const NOW: u64 = 100;
 
 fn since(seconds: u64, begin_seen: bool) -> Since {
-    Since { at: Stamp { mono: (NOW - seconds) * 1_000_000_000, wall: jiff::Timestamp::UNIX_EPOCH }, begin_seen }
+    Since {
+        at: Stamp {
+            mono: (NOW - seconds) * 1_000_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        },
+        begin_seen,
+    }
 }
 
 fn address(id: u64) -> String {
@@ -17,7 +23,10 @@ fn address(id: u64) -> String {
 
 /// This many voters that have been up for a minute, all of these versions.
 fn cluster(voters: u64, kubeadm: &str, etcd: &str) -> Situation {
-    let status = |id| MemberStatus { version: etcd.into(), ..status(id, 2, 1000) };
+    let status = |id| MemberStatus {
+        version: etcd.into(),
+        ..status(id, 2, 1000)
+    };
     let asked = |id| Asked {
         node: format!("cp-{id}"),
         address: address(id),
@@ -25,7 +34,12 @@ fn cluster(voters: u64, kubeadm: &str, etcd: &str) -> Situation {
         max_learners: Ok(1),
         kubeadm_runs: false,
         last: None,
-        held: Some((1..=voters).filter(|other| *other != id).map(|other| (MemberId(other), since(60, true))).collect()),
+        held: Some(
+            (1..=voters)
+                .filter(|other| *other != id)
+                .map(|other| (MemberId(other), since(60, true)))
+                .collect(),
+        ),
         lacks_peer_metric: false,
     };
     let empty = Situation {
@@ -35,22 +49,40 @@ fn cluster(voters: u64, kubeadm: &str, etcd: &str) -> Situation {
         nodes: (1..=voters).map(asked).collect(),
         now: since(0, true).at,
     };
-    (1..=voters).fold(empty, |seen, id| seen.member(id, &format!("cp-{id}"), &address(id), false))
+    (1..=voters).fold(empty, |seen, id| {
+        seen.member(id, &format!("cp-{id}"), &address(id), false)
+    })
 }
 
 fn status(id: u64, term: u64, index: u64) -> MemberStatus {
-    MemberStatus { id: MemberId(id), leader: MemberId(1), term, index, version: "3.6.16".into(), ..MemberStatus::default() }
+    MemberStatus {
+        id: MemberId(id),
+        leader: MemberId(1),
+        term,
+        index,
+        version: "3.6.16".into(),
+        ..MemberStatus::default()
+    }
 }
 
 impl Situation {
     fn member(mut self, id: u64, name: &str, address: &str, learner: bool) -> Self {
-        self.list.push(Member { id: MemberId(id), name: name.into(), peer_urls: vec![format!("https://{address}:2380")], learner });
+        self.list.push(Member {
+            id: MemberId(id),
+            name: name.into(),
+            peer_urls: vec![format!("https://{address}:2380")],
+            learner,
+        });
         self
     }
 
     /// This voter's etcd has exited.
     fn down(mut self, id: u64) -> Self {
-        for held in self.nodes.iter_mut().filter_map(|asked| asked.held.as_mut()) {
+        for held in self
+            .nodes
+            .iter_mut()
+            .filter_map(|asked| asked.held.as_mut())
+        {
             held.remove(&MemberId(id));
         }
         self.at(id).reply = Reply::Silent("127.0.0.1:2379: refused".into());
@@ -60,11 +92,16 @@ impl Situation {
 
     fn at(&mut self, id: u64) -> &mut Asked {
         let name = format!("cp-{id}");
-        self.nodes.iter_mut().find(|asked| asked.node == name).expect("a node")
+        self.nodes
+            .iter_mut()
+            .find(|asked| asked.node == name)
+            .expect("a node")
     }
 
     fn status(&mut self, id: u64) -> &mut MemberStatus {
-        let Reply::Status(status) = &mut self.at(id).reply else { panic!("cp-{id} does not answer") };
+        let Reply::Status(status) = &mut self.at(id).reply else {
+            panic!("cp-{id} does not answer")
+        };
         status
     }
 
@@ -85,7 +122,10 @@ impl Situation {
     }
 
     fn held(mut self, by: u64, to: u64, seconds: u64, begin_seen: bool) -> Self {
-        self.at(by).held.get_or_insert_default().insert(MemberId(to), since(seconds, begin_seen));
+        self.at(by)
+            .held
+            .get_or_insert_default()
+            .insert(MemberId(to), since(seconds, begin_seen));
         self
     }
 
@@ -110,8 +150,17 @@ const K136: &str = "v1.36.3";
 #[test]
 fn a_healthy_cluster_takes_the_next_member_whatever_its_size_and_version() {
     for voters in [1, 2, 3, 4, 5, 7] {
-        for (kubeadm, etcd) in [(K134, "3.6.5"), (K136, "3.6.16"), ("v1.37.2", "3.7.3"), (K134, "3.5.16")] {
-            assert_eq!(advice(&cluster(voters, kubeadm, etcd)), (Answer::Yes, vec![]), "{voters} {kubeadm} {etcd}");
+        for (kubeadm, etcd) in [
+            (K134, "3.6.5"),
+            (K136, "3.6.16"),
+            ("v1.37.2", "3.7.3"),
+            (K134, "3.5.16"),
+        ] {
+            assert_eq!(
+                advice(&cluster(voters, kubeadm, etcd)),
+                (Answer::Yes, vec![]),
+                "{voters} {kubeadm} {etcd}"
+            );
         }
     }
 }
@@ -136,19 +185,37 @@ fn voters_that_are_down_count_by_the_versions_of_kubeadm_and_etcd() {
         (5, 2, K136, "3.7.3", no(&["connected"])),
         (7, 2, K136, "3.6.11", yes()),
     ] {
-        let seen = (0..down).fold(cluster(voters, kubeadm, etcd), |seen, n| seen.down(voters - n));
-        assert_eq!(advice(&seen), want, "{down} of {voters} down, {kubeadm} {etcd}");
+        let seen = (0..down).fold(cluster(voters, kubeadm, etcd), |seen, n| {
+            seen.down(voters - n)
+        });
+        assert_eq!(
+            advice(&seen),
+            want,
+            "{down} of {voters} down, {kubeadm} {etcd}"
+        );
     }
     let slow = advise(&cluster(5, K136, "3.6.16").down(5));
-    assert!(slow.rules[1].saw.contains("waits etcdAPICall, 2 minutes by default"), "{}", slow.rules[1].saw);
+    assert!(
+        slow.rules[1]
+            .saw
+            .contains("waits etcdAPICall, 2 minutes by default"),
+        "{}",
+        slow.rules[1].saw
+    );
 }
 
 #[test]
 fn a_version_with_unknown_rules_is_decided_only_where_both_rules_agree() {
     let unknown = "unknown";
-    assert_eq!(advice(&cluster(5, unknown, "3.6.16").down(5)), (Answer::CannotTell, vec!["health"]));
+    assert_eq!(
+        advice(&cluster(5, unknown, "3.6.16").down(5)),
+        (Answer::CannotTell, vec!["health"])
+    );
     assert_eq!(advice(&cluster(5, unknown, "3.6.16")).0, Answer::Yes);
-    assert_eq!(advice(&cluster(3, unknown, "3.6.16").alarm("NOSPACE")), (Answer::CannotTell, vec!["alarms"]));
+    assert_eq!(
+        advice(&cluster(3, unknown, "3.6.16").alarm("NOSPACE")),
+        (Answer::CannotTell, vec!["alarms"])
+    );
 }
 
 #[test]
@@ -159,28 +226,64 @@ fn without_a_quorum_no_member_is_added() {
     let (answer, rules) = advice(&seen);
     assert_eq!((answer, rules[0]), (Answer::No, "quorum"));
     let why = &advise(&seen).rules[0];
-    assert_eq!(why.saw, "no linearizable member list: no answer in time; 1 of 3 voters answer, and none of them knows a leader");
+    assert_eq!(
+        why.saw,
+        "no linearizable member list: no answer in time; 1 of 3 voters answer, and none of them knows a leader"
+    );
     for asked in &mut seen.nodes {
         asked.reply = Reply::Unseen("lost the agent".into());
     }
-    assert_eq!(advice(&seen).0, Answer::CannotTell, "no member could be asked");
+    assert_eq!(
+        advice(&seen).0,
+        Answer::CannotTell,
+        "no member could be asked"
+    );
 }
 
 #[test]
 fn who_holds_the_learner_slot_decides_what_to_do() {
     let own = cluster(1, K136, "3.6.16");
-    let running = own.clone().joining(2, true).member(9, "", &address(2), true);
-    let stale = own.clone().joining(2, false).member(9, "cp-2", &address(2), true);
+    let running = own
+        .clone()
+        .joining(2, true)
+        .member(9, "", &address(2), true);
+    let stale = own
+        .clone()
+        .joining(2, false)
+        .member(9, "cp-2", &address(2), true);
     let stranger = own.member(9, "", "10.9.9.9", true);
     for (seen, saw, remedy) in [
-        (running, "9 of cp-2 (not started), whose kubeadm is running", "wait until it is promoted"),
-        (stale, "cp-2 (started), whose node runs no kubeadm: it will not be promoted", "`etcdctl member remove 9`"),
-        (stranger, "9 (not started), of no node of this cluster", "remove it with `etcdctl member remove 9`"),
+        (
+            running,
+            "9 of cp-2 (not started), whose kubeadm is running",
+            "wait until it is promoted",
+        ),
+        (
+            stale,
+            "cp-2 (started), whose node runs no kubeadm: it will not be promoted",
+            "`etcdctl member remove 9`",
+        ),
+        (
+            stranger,
+            "9 (not started), of no node of this cluster",
+            "remove it with `etcdctl member remove 9`",
+        ),
     ] {
         assert_eq!(advice(&seen), (Answer::No, vec!["learner-limit"]));
         let finding = advise(&seen).rules.remove(3);
-        assert!(finding.saw.contains(saw) && finding.saw.starts_with("1 learners, at most 1 allowed"), "{}", finding.saw);
-        assert!(finding.remedy.as_ref().is_some_and(|words| words.contains(remedy)), "{:?}", finding.remedy);
+        assert!(
+            finding.saw.contains(saw) && finding.saw.starts_with("1 learners, at most 1 allowed"),
+            "{}",
+            finding.saw
+        );
+        assert!(
+            finding
+                .remedy
+                .as_ref()
+                .is_some_and(|words| words.contains(remedy)),
+            "{:?}",
+            finding.remedy
+        );
     }
 }
 
@@ -196,33 +299,67 @@ fn the_lowest_learner_limit_decides_and_before_3_6_it_is_one() {
     assert_eq!(with("3.6.16", [Ok(3), Ok(3), Ok(2)]), Answer::Yes);
     assert_eq!(with("3.6.16", [Ok(3), Ok(3), Ok(1)]), Answer::No);
     assert_eq!(with("3.5.31", [Ok(3), Ok(3), Ok(3)]), Answer::No);
-    assert_eq!(with("3.6.16", [Ok(3), Ok(3), Err("no answer".into())]), Answer::CannotTell);
+    assert_eq!(
+        with("3.6.16", [Ok(3), Ok(3), Err("no answer".into())]),
+        Answer::CannotTell
+    );
 }
 
 #[test]
 fn five_seconds_must_pass_after_a_promotion_or_a_restart() {
-    let fresh = |seconds, begin_seen| cluster(2, K136, "3.6.16").held(1, 2, seconds, begin_seen).held(2, 1, seconds, begin_seen);
+    let fresh = |seconds, begin_seen| {
+        cluster(2, K136, "3.6.16")
+            .held(1, 2, seconds, begin_seen)
+            .held(2, 1, seconds, begin_seen)
+    };
     assert_eq!(advice(&fresh(2, true)), (Answer::No, vec!["connected"]));
-    assert!(advise(&fresh(2, true)).rules[4].saw.contains("wait for another 3.0s"));
+    assert!(
+        advise(&fresh(2, true)).rules[4]
+            .saw
+            .contains("wait for another 3.0s")
+    );
     assert_eq!(advice(&fresh(5, true)), (Answer::Yes, vec![]));
-    assert_eq!(advice(&fresh(2, false)), (Answer::CannotTell, vec!["connected"]), "it may be older");
+    assert_eq!(
+        advice(&fresh(2, false)),
+        (Answer::CannotTell, vec!["connected"]),
+        "it may be older"
+    );
     // with a quorum of old connections the young one does not matter
     let young = cluster(5, K136, "3.6.16");
-    let young = (2..=5).fold(young, |seen, other| seen.held(1, other, if other == 5 { 1 } else { 9 }, true));
+    let young = (2..=5).fold(young, |seen, other| {
+        seen.held(1, other, if other == 5 { 1 } else { 9 }, true)
+    });
     assert_eq!(advice(&young), (Answer::Yes, vec![]));
     // kubeadm may ask either of the two
-    assert_eq!(advice(&cluster(2, K136, "3.6.16").held(1, 2, 1, true)), (Answer::No, vec!["connected"]));
+    assert_eq!(
+        advice(&cluster(2, K136, "3.6.16").held(1, 2, 1, true)),
+        (Answer::No, vec!["connected"])
+    );
     let mut one_sided = cluster(3, K136, "3.6.16");
     one_sided.at(1).held = Some([(MemberId(2), since(60, true))].into());
-    assert_eq!(advice(&one_sided), (Answer::CannotTell, vec!["connected"]), "a connection that only one of the two holds");
+    assert_eq!(
+        advice(&one_sided),
+        (Answer::CannotTell, vec!["connected"]),
+        "a connection that only one of the two holds"
+    );
     one_sided.at(1).held = None;
-    assert_eq!(advice(&one_sided).0, Answer::CannotTell, "its connections were not seen");
+    assert_eq!(
+        advice(&one_sided).0,
+        Answer::CannotTell,
+        "its connections were not seen"
+    );
 }
 
 #[test]
 fn an_alarm_counts_only_for_the_newer_check_of_health() {
-    assert_eq!(advice(&cluster(3, K134, "3.6.5").alarm("NOSPACE")), (Answer::Yes, vec![]));
-    assert_eq!(advice(&cluster(3, K136, "3.6.16").alarm("NOSPACE")), (Answer::No, vec!["alarms"]));
+    assert_eq!(
+        advice(&cluster(3, K134, "3.6.5").alarm("NOSPACE")),
+        (Answer::Yes, vec![])
+    );
+    assert_eq!(
+        advice(&cluster(3, K136, "3.6.16").alarm("NOSPACE")),
+        (Answer::No, vec!["alarms"])
+    );
 }
 
 #[test]
@@ -256,9 +393,14 @@ fn before(seen: &Situation, nodes: &[&str]) -> Result<Before, String> {
 fn a_voter_that_does_not_answer_is_down_and_one_that_could_not_be_asked_is_unknown() {
     let mut seen = cluster(3, K136, "3.6.16").joining(9, false).down(3);
     let found = before(&seen, &["cp-9"]).expect("seen");
-    assert_eq!((found.voters, found.down, found.own, found.etcd.as_str()), (3, 1, Own::Nothing, "3.6.16"));
+    assert_eq!(
+        (found.voters, found.down, found.own, found.etcd.as_str()),
+        (3, 1, Own::Nothing, "3.6.16")
+    );
     seen.at(3).reply = Reply::Unseen("lost".into());
-    assert!(before(&seen, &["cp-9"]).is_err_and(|why| why.contains("cp-3 could not be asked: lost")));
+    assert!(
+        before(&seen, &["cp-9"]).is_err_and(|why| why.contains("cp-3 could not be asked: lost"))
+    );
 }
 
 #[test]
@@ -271,14 +413,25 @@ fn what_no_rule_covers_is_not_predicted() {
     mixed.status(2).version = "3.5.16".into();
     assert!(why(mixed).contains("3.5.16, 3.6.16"));
     assert!(why(cluster(1, K136, "3.6.16").alarm("CORRUPT")).contains("CORRUPT"));
-    assert!(before(&cluster(1, K136, "3.6.16").alarm("NOSPACE"), &["cp-9"]).is_ok_and(|found| found.no_space));
+    assert!(
+        before(&cluster(1, K136, "3.6.16").alarm("NOSPACE"), &["cp-9"])
+            .is_ok_and(|found| found.no_space)
+    );
 }
 
 #[test]
 fn a_learner_is_the_joining_nodes_own_or_stale_or_still_joining() {
-    let mut seen = cluster(1, K136, "3.6.16").joining(9, false).member(9, "", &address(9), true);
-    assert_eq!(before(&seen, &["cp-9"]).map(|found| (found.own, found.stale)), Ok((Own::Unstarted, 0)));
-    assert_eq!(before(&seen, &["cp-8"]).map(|found| (found.own, found.stale, found.limit)), Ok((Own::Nothing, 1, 1)));
+    let mut seen = cluster(1, K136, "3.6.16")
+        .joining(9, false)
+        .member(9, "", &address(9), true);
+    assert_eq!(
+        before(&seen, &["cp-9"]).map(|found| (found.own, found.stale)),
+        Ok((Own::Unstarted, 0))
+    );
+    assert_eq!(
+        before(&seen, &["cp-8"]).map(|found| (found.own, found.stale, found.limit)),
+        Ok((Own::Nothing, 1, 1))
+    );
     assert!(before(&seen, &["cp-8", "cp-9"]).is_err());
     seen.at(9).kubeadm_runs = true;
     assert!(before(&seen, &["cp-8"]).is_err_and(|why| why.contains("kubeadm is still running")));
@@ -286,8 +439,15 @@ fn a_learner_is_the_joining_nodes_own_or_stale_or_still_joining() {
 
 #[test]
 fn an_old_member_is_known_to_the_leader_of_its_own_term() {
-    let mut seen = cluster(3, K136, "3.6.16").joining(9, false).member(9, "cp-9", &address(9), true);
-    let wiped = |followed, in_sync| Own::Wiped { learner: true, followed, in_sync };
+    let mut seen =
+        cluster(3, K136, "3.6.16")
+            .joining(9, false)
+            .member(9, "cp-9", &address(9), true);
+    let wiped = |followed, in_sync| Own::Wiped {
+        learner: true,
+        followed,
+        in_sync,
+    };
     for (last, own) in [
         (None, wiped(None, None)),
         (Some(status(9, 2, 960)), wiped(Some(true), Some(true))),
@@ -296,7 +456,11 @@ fn an_old_member_is_known_to_the_leader_of_its_own_term() {
         (Some(status(77, 2, 960)), wiped(None, None)),
     ] {
         seen.at(9).last = last.clone();
-        assert_eq!(before(&seen, &["cp-9"]).map(|found| found.own), Ok(own), "{last:?}");
+        assert_eq!(
+            before(&seen, &["cp-9"]).map(|found| found.own),
+            Ok(own),
+            "{last:?}"
+        );
     }
 }
 

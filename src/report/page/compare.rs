@@ -23,7 +23,10 @@ impl CaseState {
         let mut run = run.clone();
         // otherwise each case would hold a copy of all cases before it
         run.done.clear();
-        Self { run, case: case.clone() }
+        Self {
+            run,
+            case: case.clone(),
+        }
     }
 }
 
@@ -74,39 +77,62 @@ fn rows(column_a: &Column, column_b: &Column) -> Vec<Row> {
         }
         let (a, b) = (find_cell(column_a, name), find_cell(column_b, name));
         let differs = a.map(|cell| &cell.word) != b.map(|cell| &cell.word);
-        rows.push(Row { name: name.clone(), a: a.cloned(), b: b.cloned(), differs });
+        rows.push(Row {
+            name: name.clone(),
+            a: a.cloned(),
+            b: b.cloned(),
+            differs,
+        });
     }
     rows
 }
 
 fn find_cell<'a>(column: &'a Column, row: &str) -> Option<&'a Cell> {
-    column.iter().find(|(name, _)| name == row).map(|(_, cell)| cell)
+    column
+        .iter()
+        .find(|(name, _)| name == row)
+        .map(|(_, cell)| cell)
 }
 
 fn verdicts(view: &Value, case: &Case) -> Column {
     let mut column = Column::new();
-    for verdict in ["findings", "passed", "invariants"].iter().flat_map(|key| items(&view[key])) {
+    for verdict in ["findings", "passed", "invariants"]
+        .iter()
+        .flat_map(|key| items(&view[key]))
+    {
         // the clusters of the two runs may have different names
         let name = case.without_cluster(&text(&verdict["name"]));
-        let cell = Cell { class: text(&verdict["class"]), word: text(&verdict["word"]), text: text(&verdict["saw"]) };
+        let cell = Cell {
+            class: text(&verdict["class"]),
+            word: text(&verdict["word"]),
+            text: text(&verdict["saw"]),
+        };
         column.push((format!("{} / {name}", text(&verdict["task"])), cell));
     }
     column
 }
 
 fn task_times(view: &Value) -> Column {
-    items(&view["tasks"]).iter().map(|task| (text(&task["name"]), time_cell(&task["took"]))).collect()
+    items(&view["tasks"])
+        .iter()
+        .map(|task| (text(&task["name"]), time_cell(&task["took"])))
+        .collect()
 }
 
 /// One cell for each node and each span that was measured on it.
 fn node_times(view: &Value) -> Column {
     let mut column = Column::new();
-    let Some((spans, nodes)) = items(&view["figures"]).split_first() else { return column };
+    let Some((spans, nodes)) = items(&view["figures"]).split_first() else {
+        return column;
+    };
 
     for node in nodes {
         for (span, time) in items(spans).iter().zip(items(node)).skip(1) {
             if time != "-" {
-                column.push((format!("{}: {}", text(&node[0]), text(span)), time_cell(time)));
+                column.push((
+                    format!("{}: {}", text(&node[0]), text(span)),
+                    time_cell(time),
+                ));
             }
         }
     }
@@ -114,7 +140,10 @@ fn node_times(view: &Value) -> Column {
 }
 
 fn time_cell(time: &Value) -> Cell {
-    Cell { text: text(time), ..Cell::default() }
+    Cell {
+        text: text(time),
+        ..Cell::default()
+    }
 }
 
 fn items(list: &Value) -> &[Value] {

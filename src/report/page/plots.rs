@@ -27,16 +27,30 @@ pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Va
     // nodes have the same order and colours as in the timeline
     for (at, (name, _)) in cluster.sorted().into_iter().enumerate() {
         for (component, measure, points) in cluster.measures.over_time(name) {
-            let has_working_set = || cluster.measures.over_time(name).any(|(c, m, _)| c == component && m == Measure::WorkingSet);
+            let has_working_set = || {
+                cluster
+                    .measures
+                    .over_time(name)
+                    .any(|(c, m, _)| c == component && m == Measure::WorkingSet)
+            };
             // the kubelet evicts by the working set; resident memory is only shown if the kernel does not report it
             if measure == Measure::Peak || (measure == Measure::Rss && has_working_set()) {
                 continue;
             }
-            let points = points.into_iter().map(|(at, value)| (at, value / unit(measure))).collect();
-            found.entry((place(component), component.to_owned(), measure)).or_default().push(Curve { at, name, points });
+            let points = points
+                .into_iter()
+                .map(|(at, value)| (at, value / unit(measure)))
+                .collect();
+            found
+                .entry((place(component), component.to_owned(), measure))
+                .or_default()
+                .push(Curve { at, name, points });
         }
     }
-    found.into_iter().map(|((_, component, measure), all)| plot(&component, measure, &all, case, scale)).collect()
+    found
+        .into_iter()
+        .map(|((_, component, measure), all)| plot(&component, measure, &all, case, scale))
+        .collect()
 }
 
 /// The measurements of the node with index `at`.
@@ -70,33 +84,59 @@ fn plot(component: &str, measure: Measure, all: &[Curve<'_>], case: &Case, scale
 
 /// Reduces the points to at most `most`. The highest of merged points is kept, so that no peak is lost.
 fn thin(points: &[(Stamp, f64)], most: usize) -> Vec<(Stamp, f64)> {
-    let highest = |chunk: &[(Stamp, f64)]| (chunk[0].0, chunk.iter().map(|point| point.1).fold(f64::MIN, f64::max));
-    points.chunks(points.len().div_ceil(most).max(1)).map(highest).collect()
+    let highest = |chunk: &[(Stamp, f64)]| {
+        (
+            chunk[0].0,
+            chunk.iter().map(|point| point.1).fold(f64::MIN, f64::max),
+        )
+    };
+    points
+        .chunks(points.len().div_ceil(most).max(1))
+        .map(highest)
+        .collect()
 }
 
 fn pieces(points: &[(Stamp, f64)], top: f64, scale: Scale) -> Vec<String> {
-    let mut apart: Vec<Duration> = points.windows(2).map(|two| two[1].0.since(two[0].0)).collect();
+    let mut apart: Vec<Duration> = points
+        .windows(2)
+        .map(|two| two[1].0.since(two[0].0))
+        .collect();
     apart.sort();
     let usual = apart.get(apart.len() / 2).copied().unwrap_or_default();
     let hole = HOLE.max(usual * 4);
     let piece = |points: &[(Stamp, f64)]| {
         let mut text = String::new();
         for (at, value) in points {
-            let _ = write!(text, "{:.1},{:.1} ", scale.part(*at) * WIDE, HIGH - value / top * HIGH);
+            let _ = write!(
+                text,
+                "{:.1},{:.1} ",
+                scale.part(*at) * WIDE,
+                HIGH - value / top * HIGH
+            );
         }
         text
     };
-    points.chunk_by(|one, next| next.0.since(one.0) < hole).map(piece).collect()
+    points
+        .chunk_by(|one, next| next.0.since(one.0) < hole)
+        .map(piece)
+        .collect()
 }
 
 /// Sort order: the components that matter most to a join first.
 fn place(component: &str) -> usize {
-    ["etcd", "kube-apiserver", "kubelet", "node"].iter().position(|known| *known == component).unwrap_or(9)
+    ["etcd", "kube-apiserver", "kubelet", "node"]
+        .iter()
+        .position(|known| *known == component)
+        .unwrap_or(9)
 }
 
 /// Factor from the recorded to the displayed unit.
 fn unit(measure: Measure) -> f64 {
-    if matches!(measure, Measure::Cpu | Measure::FsyncP99) { 1e6 } else { 1.0 }
+    if matches!(measure, Measure::Cpu | Measure::FsyncP99) {
+        1e6
+    } else {
+        1.0
+    }
 }
 
 fn title(measure: Measure) -> &'static str {
@@ -126,7 +166,11 @@ fn bytes(value: f64) -> String {
         value /= 1_024.0;
         at += 1;
     }
-    if at == 0 { format!("{value:.0} B") } else { format!("{value:.1} {}", units[at]) }
+    if at == 0 {
+        format!("{value:.0} B")
+    } else {
+        format!("{value:.1} {}", units[at])
+    }
 }
 
 #[cfg(test)]
@@ -137,9 +181,18 @@ mod tests {
     #[test]
     fn where_nothing_was_seen_there_is_no_line() {
         let scale = Scale::new(stamp(0), stamp(100_000));
-        let at = |seconds: &[u64]| seconds.iter().map(|s| (stamp(s * 1_000), 1.0)).collect::<Vec<_>>();
+        let at = |seconds: &[u64]| {
+            seconds
+                .iter()
+                .map(|s| (stamp(s * 1_000), 1.0))
+                .collect::<Vec<_>>()
+        };
         assert_eq!(pieces(&at(&[1, 2, 3, 40, 41]), 1.0, scale).len(), 2);
-        assert_eq!(pieces(&at(&[10, 20, 30, 40]), 1.0, scale).len(), 1, "looks that are rare");
+        assert_eq!(
+            pieces(&at(&[10, 20, 30, 40]), 1.0, scale).len(),
+            1,
+            "looks that are rare"
+        );
         assert_eq!(pieces(&[], 1.0, scale).len(), 0);
     }
 }

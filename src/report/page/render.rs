@@ -56,23 +56,39 @@ pub(in crate::report) fn index(run: &State) -> io::Result<Vec<u8>> {
     };
     let of = cases.first().map_or(0, |case| case.of);
     let id = run.about.as_ref().map_or("", |about| about.0.as_str());
-    let end = run.finished.map_or_else(|| "not finished".to_owned(), |(exit, took)| format!("exit code {exit} after {}", human(took)));
+    let end = run.finished.map_or_else(
+        || "not finished".to_owned(),
+        |(exit, took)| format!("exit code {exit} after {}", human(took)),
+    );
     let sentence = format!("{} of {of} cases ran; {end}.", cases.len());
-    render("index.html", &json!({"title": format!("run {id}"), "sentence": sentence, "cases": cases.iter().map(row).collect::<Vec<_>>()}))
+    render(
+        "index.html",
+        &json!({"title": format!("run {id}"), "sentence": sentence, "cases": cases.iter().map(row).collect::<Vec<_>>()}),
+    )
 }
 
 pub(super) fn render(name: &str, view: &impl Serialize) -> io::Result<Vec<u8>> {
     let mut env = Environment::empty();
     env.set_undefined_behavior(UndefinedBehavior::Strict);
-    env.set_auto_escape_callback(|name| if name == "style.css" { AutoEscape::None } else { AutoEscape::Html });
-    // Control characters and invisible characters are made visible before escaping.
-    env.set_formatter(|out, state, value| match value.as_str().filter(|_| !value.is_safe()) {
-        Some(text) => minijinja::escape_formatter(out, state, &Value::from(plain(text))),
-        None => minijinja::escape_formatter(out, state, value),
+    env.set_auto_escape_callback(|name| {
+        if name == "style.css" {
+            AutoEscape::None
+        } else {
+            AutoEscape::Html
+        }
     });
+    // Control characters and invisible characters are made visible before escaping.
+    env.set_formatter(
+        |out, state, value| match value.as_str().filter(|_| !value.is_safe()) {
+            Some(text) => minijinja::escape_formatter(out, state, &Value::from(plain(text))),
+            None => minijinja::escape_formatter(out, state, value),
+        },
+    );
     let rendered = TEMPLATES
         .iter()
         .try_for_each(|(name, source)| env.add_template(name, source))
         .and_then(|()| env.get_template(name)?.render(Value::from(Serde(view))));
-    rendered.map(String::into_bytes).map_err(|e| io::Error::other(format!("cannot render {name}: {e:#}")))
+    rendered
+        .map(String::into_bytes)
+        .map_err(|e| io::Error::other(format!("cannot render {name}: {e:#}")))
 }

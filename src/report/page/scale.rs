@@ -20,12 +20,19 @@ pub(super) struct Scale {
 
 impl Scale {
     pub(super) fn new(zero: Stamp, last: Stamp) -> Self {
-        Self { zero, last, seconds: last.since(zero).as_secs_f64().max(1.0) }
+        Self {
+            zero,
+            last,
+            seconds: last.since(zero).as_secs_f64().max(1.0),
+        }
     }
 
     /// The same axis, but at least as long as another one.
     pub(super) fn extended_to(self, other: Self) -> Self {
-        Self { seconds: self.seconds.max(other.seconds), ..self }
+        Self {
+            seconds: self.seconds.max(other.seconds),
+            ..self
+        }
     }
 
     /// The end of the axis.
@@ -63,7 +70,10 @@ impl Scale {
         let width = (self.part(to) - self.part(from)) * WIDTH;
         let letters = u32::try_from(text.chars().count()).unwrap_or(u32::MAX);
         let wanted = f64::from(letters) * LETTER + AROUND;
-        ZOOMS.into_iter().find(|zoom| width * f64::from(*zoom) >= wanted).unwrap_or(0)
+        ZOOMS
+            .into_iter()
+            .find(|zoom| width * f64::from(*zoom) >= wanted)
+            .unwrap_or(0)
     }
 
     /// Position and text of the tick marks at a zoom level.
@@ -82,17 +92,30 @@ impl Scale {
 
 /// The next of 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 300, … seconds.
 fn step(least: f64) -> f64 {
-    let steps = [0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_800.0];
-    steps.into_iter().find(|step| *step >= least).unwrap_or_else(|| (least / 3_600.0).ceil() * 3_600.0)
+    let steps = [
+        0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_800.0,
+    ];
+    steps
+        .into_iter()
+        .find(|step| *step >= least)
+        .unwrap_or_else(|| (least / 3_600.0).ceil() * 3_600.0)
 }
 
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "seconds of a run")]
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "seconds of a run"
+)]
 fn seconds(at: f64, step: f64) -> String {
     if step < 1.0 {
         return format!("{at:.1}s");
     }
     let whole = at.round() as u64;
-    if whole < 120 { format!("{whole}s") } else { format!("{}m{:02}", whole / 60, whole % 60) }
+    if whole < 120 {
+        format!("{whole}s")
+    } else {
+        format!("{}m{:02}", whole / 60, whole % 60)
+    }
 }
 
 fn percent(part: f64) -> String {
@@ -110,7 +133,10 @@ mod tests {
             let scale = Scale::new(stamp(0), stamp(ms));
             for zoom in ZOOMS {
                 let count = scale.ticks(zoom).len();
-                assert!(count >= 4 && count <= 11 * zoom as usize, "{ms} ms, {zoom}: {count}");
+                assert!(
+                    count >= 4 && count <= 11 * zoom as usize,
+                    "{ms} ms, {zoom}: {count}"
+                );
             }
         }
     }
@@ -118,8 +144,14 @@ mod tests {
     #[test]
     fn what_lies_outside_is_at_the_edge_and_nothing_is_without_width() {
         let scale = Scale::new(stamp(1_000), stamp(11_000));
-        assert_eq!(scale.stretch(stamp(0), stamp(6_000)), ("0.000".into(), "50.000".into()));
-        assert_eq!(scale.stretch(stamp(20_000), stamp(20_000)), ("100.000".into(), "0.040".into()));
+        assert_eq!(
+            scale.stretch(stamp(0), stamp(6_000)),
+            ("0.000".into(), "50.000".into())
+        );
+        assert_eq!(
+            scale.stretch(stamp(20_000), stamp(20_000)),
+            ("100.000".into(), "0.040".into())
+        );
         assert_eq!(scale.fits("a word", stamp(1_000), stamp(11_000)), 1);
         assert_eq!(scale.fits("a word", stamp(1_000), stamp(1_200)), 4);
         assert_eq!(scale.fits("a word", stamp(1_000), stamp(1_001)), 0);

@@ -9,7 +9,10 @@ use serde_json::{Value, json};
 use super::scale::{Scale, ZOOMS};
 use super::short::learner;
 use super::spans;
-use crate::event::{Case, Client, ClusterState, KubeadmRun, Life, MemberId, Moment, NodeState, SpanKind, State, Task, TaskState, Work};
+use crate::event::{
+    Case, Client, ClusterState, KubeadmRun, Life, MemberId, Moment, NodeState, SpanKind, State,
+    Task, TaskState, Work,
+};
 use crate::report::line::moment as said;
 use crate::report::tone;
 use crate::sys::clock::{Stamp, human};
@@ -54,7 +57,16 @@ struct Drawing<'a> {
 
 pub(super) fn timeline(state: &State, case: &Case, scale: Scale) -> Value {
     let cluster = &state.cluster;
-    let mut drawing = Drawing { case, cluster, scale, lane: (0, 0), y: AXIS, labels: Vec::new(), bars: Vec::new(), flags: Vec::new() };
+    let mut drawing = Drawing {
+        case,
+        cluster,
+        scale,
+        lane: (0, 0),
+        y: AXIS,
+        labels: Vec::new(),
+        bars: Vec::new(),
+        flags: Vec::new(),
+    };
     drawing.tasks();
     let marks_y = drawing.y;
     let marks = drawing.marks();
@@ -71,12 +83,27 @@ pub(super) fn timeline(state: &State, case: &Case, scale: Scale) -> Value {
     let any = |found: fn(&NodeState) -> bool| cluster.nodes.values().any(found);
     let missing = [
         // clusters with only etcd have no joins
-        (any(|node| !node.spans.is_empty()) || !any(|node| !node.kubeadm.is_empty()), "spans of the joins"),
-        (!cluster.clients.is_empty(), "client calls (write gaps are unknown)"),
+        (
+            any(|node| !node.spans.is_empty()) || !any(|node| !node.kubeadm.is_empty()),
+            "spans of the joins",
+        ),
+        (
+            !cluster.clients.is_empty(),
+            "client calls (write gaps are unknown)",
+        ),
         (!cluster.terms.is_empty(), "leaders and terms"),
     ];
-    let Drawing { y, labels, bars, flags, .. } = drawing;
-    let class = |class: &str| bars.iter().any(|bar| bar.class.split(' ').any(|word| word == class));
+    let Drawing {
+        y,
+        labels,
+        bars,
+        flags,
+        ..
+    } = drawing;
+    let class = |class: &str| {
+        bars.iter()
+            .any(|bar| bar.class.split(' ').any(|word| word == class))
+    };
     json!({
         "height": y + AXIS,
         // the kinds of bars that occur
@@ -125,14 +152,20 @@ const LEGEND: [(&str, &str); 22] = [
 
 /// Left edge and width of tasks as background bands; tasks of a group are covered by the group's band.
 pub(super) fn bands(case: &Case, scale: Scale) -> Vec<(String, String)> {
-    let ran = case.tasks.iter().filter(|task| task.plan.group.is_none()).filter_map(|task| task.ran);
-    ran.map(|(from, to)| scale.stretch(from, to.unwrap_or(scale.last()))).collect()
+    let ran = case
+        .tasks
+        .iter()
+        .filter(|task| task.plan.group.is_none())
+        .filter_map(|task| task.ran);
+    ran.map(|(from, to)| scale.stretch(from, to.unwrap_or(scale.last())))
+        .collect()
 }
 
 impl Drawing<'_> {
     /// Begins a lane.
     fn lane(&mut self, text: &str, class: &str, h: u32) {
-        self.labels.push(json!({"y": self.y, "h": h, "text": text, "class": class}));
+        self.labels
+            .push(json!({"y": self.y, "h": h, "text": text, "class": class}));
         self.lane = (self.y, h);
         self.y += h + GAP;
     }
@@ -140,14 +173,35 @@ impl Drawing<'_> {
     /// Adds a bar to the current lane.
     fn bar(&mut self, (from, to): (Stamp, Stamp), class: &str, text: &str, title: &str) {
         let (x, w) = self.scale.stretch(from, to);
-        let times = format!("{title}\n{} to {} ({})", self.scale.time(from), self.scale.time(to), human(to.since(from)));
+        let times = format!(
+            "{title}\n{} to {} ({})",
+            self.scale.time(from),
+            self.scale.time(to),
+            human(to.since(from))
+        );
         let (lane, z) = (self.lane, self.scale.fits(text, from, to));
-        self.bars.push(Bar { x, w, y: lane.0, h: lane.1, class: class.to_owned(), text: text.to_owned(), title: times, z });
+        self.bars.push(Bar {
+            x,
+            w,
+            y: lane.0,
+            h: lane.1,
+            class: class.to_owned(),
+            text: text.to_owned(),
+            title: times,
+            z,
+        });
     }
 
     fn tasks(&mut self) {
-        let ran: Vec<(&Task, (Stamp, Stamp))> =
-            self.case.tasks.iter().filter_map(|task| task.ran.map(|(from, to)| (task, (from, to.unwrap_or(self.scale.last()))))).collect();
+        let ran: Vec<(&Task, (Stamp, Stamp))> = self
+            .case
+            .tasks
+            .iter()
+            .filter_map(|task| {
+                task.ran
+                    .map(|(from, to)| (task, (from, to.unwrap_or(self.scale.last()))))
+            })
+            .collect();
         let (rows, lines) = pack(ran.iter().map(|(_, time)| *time));
         let top = self.y;
         self.lane("tasks", "head", ROW);
@@ -158,7 +212,12 @@ impl Drawing<'_> {
                 _ => "t-other",
             };
             self.lane.0 = top + row * (ROW + GAP);
-            self.bar(time, class, &task.plan.name, &format!("task {}: {}", task.plan.name, task.plan.what));
+            self.bar(
+                time,
+                class,
+                &task.plan.name,
+                &format!("task {}: {}", task.plan.name, task.plan.what),
+            );
         }
         self.y = top + lines.max(1) * (ROW + GAP) + GAP;
     }
@@ -166,14 +225,34 @@ impl Drawing<'_> {
     /// The samples that verdicts refer to.
     fn marks(&mut self) -> Vec<Value> {
         let mut found: BTreeMap<(Stamp, u64), (&'static str, String)> = BTreeMap::new();
-        for seen in self.case.tasks.iter().flat_map(|task| &task.verdicts).chain(&self.case.invariants) {
+        for seen in self
+            .case
+            .tasks
+            .iter()
+            .flat_map(|task| &task.verdicts)
+            .chain(&self.case.invariants)
+        {
             for shown in &seen.shown {
-                let Some((at, text)) = &shown.sample else { continue };
-                let title = format!("event {} at {}: {text}\nshows: {}", shown.seq, self.scale.time(*at), seen.judgement.name);
-                found.entry((*at, shown.seq)).or_insert((tone::class(seen.judgement.verdict), title));
+                let Some((at, text)) = &shown.sample else {
+                    continue;
+                };
+                let title = format!(
+                    "event {} at {}: {text}\nshows: {}",
+                    shown.seq,
+                    self.scale.time(*at),
+                    seen.judgement.name
+                );
+                found
+                    .entry((*at, shown.seq))
+                    .or_insert((tone::class(seen.judgement.verdict), title));
             }
         }
-        let ends: Vec<Stamp> = found.keys().skip(1).map(|(at, _)| *at).chain([self.scale.last()]).collect();
+        let ends: Vec<Stamp> = found
+            .keys()
+            .skip(1)
+            .map(|(at, _)| *at)
+            .chain([self.scale.last()])
+            .collect();
         let mut marks = Vec::new();
         for (((at, seq), (class, title)), next) in found.into_iter().zip(ends) {
             let z = self.scale.fits(&format!(" {seq}"), at, next);
@@ -189,11 +268,21 @@ impl Drawing<'_> {
     fn faults(&mut self) {
         for fault in &self.cluster.faults.all {
             let end = fault.ended.unwrap_or_else(|| self.watched());
-            let said: Vec<String> =
-                fault.moments.iter().map(|(at, moment)| format!("{}: {}", self.scale.time(*at), said(&fault.what, moment).1)).collect();
+            let said: Vec<String> = fault
+                .moments
+                .iter()
+                .map(|(at, moment)| {
+                    format!("{}: {}", self.scale.time(*at), said(&fault.what, moment).1)
+                })
+                .collect();
             let title = format!("fault {}\n{}", fault.id, said.join("\n"));
             self.lane(&format!("fault {}", fault.id), "head", LOW);
-            self.bar((fault.armed, fault.began.unwrap_or(end)), "f-armed", "", &title);
+            self.bar(
+                (fault.armed, fault.began.unwrap_or(end)),
+                "f-armed",
+                "",
+                &title,
+            );
             if let Some(began) = fault.began {
                 self.bar((began, end), "f-done", &fault.id, &title);
             }
@@ -207,48 +296,92 @@ impl Drawing<'_> {
         self.lane("leader, term", "head", LOW);
         let mut known = Vec::new();
         for (at, reign) in self.cluster.terms.iter().enumerate() {
-            let to = self.cluster.terms.get(at + 1).map_or(self.watched(), |next| next.from);
+            let to = self
+                .cluster
+                .terms
+                .get(at + 1)
+                .map_or(self.watched(), |next| next.from);
             if reign.leader == MemberId(0) {
-                self.bar((reign.from, to), "w-fail", "no leader", "no answering member knows a leader");
+                self.bar(
+                    (reign.from, to),
+                    "w-fail",
+                    "no leader",
+                    "no answering member knows a leader",
+                );
                 continue;
             }
-            let place = known.iter().position(|id| *id == reign.leader).unwrap_or_else(|| {
-                known.push(reign.leader);
-                known.len() - 1
-            });
-            let owner = self.cluster.lives.get(&reign.leader).and_then(|life| life.node.as_deref());
+            let place = known
+                .iter()
+                .position(|id| *id == reign.leader)
+                .unwrap_or_else(|| {
+                    known.push(reign.leader);
+                    known.len() - 1
+                });
+            let owner = self
+                .cluster
+                .lives
+                .get(&reign.leader)
+                .and_then(|life| life.node.as_deref());
             let who = owner.map_or_else(|| reign.leader.to_string(), |name| self.brief(name));
             let text = format!("{who}, term {}", reign.term);
-            self.bar((reign.from, to), &format!("lead l{}", place % 4), &text, &format!("leader {text}"));
+            self.bar(
+                (reign.from, to),
+                &format!("lead l{}", place % 4),
+                &text,
+                &format!("leader {text}"),
+            );
         }
     }
 
     /// `cp2` for `control-plane-2`, as in selectors.
     fn brief(&self, name: &str) -> String {
-        let cluster = self.case.cluster.as_ref().map(|cluster| format!("{cluster}-")).unwrap_or_default();
+        let cluster = self
+            .case
+            .cluster
+            .as_ref()
+            .map(|cluster| format!("{cluster}-"))
+            .unwrap_or_default();
         name.replace(&cluster, "").replace("control-plane-", "cp")
     }
 
     /// The end of observation: a `delete` step also ends the cluster.
     fn watched(&self) -> Stamp {
-        let gone = self.cluster.works.iter().filter(|work| work.0 == Work::Delete).map(|work| work.1);
+        let gone = self
+            .cluster
+            .works
+            .iter()
+            .filter(|work| work.0 == Work::Delete)
+            .map(|work| work.1);
         gone.max().unwrap_or(self.scale.last())
     }
 
     fn slot(&mut self) {
-        let held: Vec<((Stamp, Stamp), String)> =
-            self.cluster.lives.values().filter_map(|life| Some((learner(life, self.watched())?, self.owner(life)))).collect();
+        let held: Vec<((Stamp, Stamp), String)> = self
+            .cluster
+            .lives
+            .values()
+            .filter_map(|life| Some((learner(life, self.watched())?, self.owner(life))))
+            .collect();
         if held.is_empty() {
             return;
         }
         self.lane("learner slot", "head", LOW);
         for (time, who) in &held {
-            self.bar(*time, "m-learner", who, &format!("{who} holds the learner slot"));
+            self.bar(
+                *time,
+                "m-learner",
+                who,
+                &format!("{who} holds the learner slot"),
+            );
         }
         let mut waits: Vec<(Stamp, Stamp, String, String)> = Vec::new();
         for (name, node) in &self.cluster.nodes {
             let short = self.brief(name);
-            waits.extend(self.waits(name, node).into_iter().map(|(from, to, why)| (from, to, short.clone(), format!("{short} {why}"))));
+            waits.extend(
+                self.waits(name, node)
+                    .into_iter()
+                    .map(|(from, to, why)| (from, to, short.clone(), format!("{short} {why}"))),
+            );
         }
         if waits.is_empty() {
             return;
@@ -256,8 +389,20 @@ impl Drawing<'_> {
         waits.sort();
         let (rows, lines) = pack(waits.iter().map(|wait| (wait.0, wait.1)));
         let top = self.y;
-        self.lane(if lines > MOST_WAITING { "waiting (some)" } else { "waiting" }, "sub", LOW);
-        for ((from, to, text, title), row) in waits.iter().zip(rows).filter(|(_, row)| *row < MOST_WAITING) {
+        self.lane(
+            if lines > MOST_WAITING {
+                "waiting (some)"
+            } else {
+                "waiting"
+            },
+            "sub",
+            LOW,
+        );
+        for ((from, to, text, title), row) in waits
+            .iter()
+            .zip(rows)
+            .filter(|(_, row)| *row < MOST_WAITING)
+        {
             self.lane.0 = top + row * (LOW + GAP);
             self.bar((*from, *to), "waits", text, title);
         }
@@ -265,16 +410,30 @@ impl Drawing<'_> {
     }
 
     fn owner(&self, life: &Life) -> String {
-        life.node.as_deref().map_or_else(|| "?".to_owned(), |name| self.brief(name))
+        life.node
+            .as_deref()
+            .map_or_else(|| "?".to_owned(), |name| self.brief(name))
     }
 
     /// When a node waited for the learner slot: from its span, else from the first refusal until its member was added.
     fn waits(&self, name: &str, node: &NodeState) -> Vec<(Stamp, Stamp, String)> {
-        let lives = self.cluster.lives.values().filter(|life| life.node.as_deref() == Some(name));
-        let announced: Vec<Stamp> = lives.filter_map(|life| Some(life.sight(Moment::Announced)?.at)).collect();
+        let lives = self
+            .cluster
+            .lives
+            .values()
+            .filter(|life| life.node.as_deref() == Some(name));
+        let announced: Vec<Stamp> = lives
+            .filter_map(|life| Some(life.sight(Moment::Announced)?.at))
+            .collect();
         let wait = |run: &KubeadmRun| {
             let (from, times) = run.refused?;
-            let to = announced.iter().copied().filter(|at| *at >= from).min().or(run.ended).unwrap_or(self.scale.last());
+            let to = announced
+                .iter()
+                .copied()
+                .filter(|at| *at >= from)
+                .min()
+                .or(run.ended)
+                .unwrap_or(self.scale.last());
             Some((from, to, format!("waiting, refused {times}×")))
         };
         node.kubeadm.iter().filter_map(wait).collect()
@@ -282,7 +441,9 @@ impl Drawing<'_> {
 
     fn clients(&mut self) {
         for (name, client) in &self.cluster.clients {
-            let (Some(first), Some(last)) = (client.calls.first(), client.ended) else { continue };
+            let (Some(first), Some(last)) = (client.calls.first(), client.ended) else {
+                continue;
+            };
             let (from, to) = (first.began, last);
             let word = if client.writes { "writes" } else { "reads" };
             self.lane(&self.brief(name), "sub", LOW);
@@ -290,15 +451,34 @@ impl Drawing<'_> {
             let good = client.succeeded.unwrap_or(from);
             self.bar((from, good), "w-ok", "", &about_client(name, client, word));
             if good < to {
-                self.bar((good, to), "w-gap", &human(to.since(good)), &format!("{name}: no more successful {word}"));
+                self.bar(
+                    (good, to),
+                    "w-gap",
+                    &human(to.since(good)),
+                    &format!("{name}: no more successful {word}"),
+                );
             }
             for (from, to) in &client.gaps {
-                self.bar((*from, *to), "w-gap", &human(to.since(*from)), &format!("{name}: no successful {word}"));
+                self.bar(
+                    (*from, *to),
+                    "w-gap",
+                    &human(to.since(*from)),
+                    &format!("{name}: no successful {word}"),
+                );
             }
             for (call, times) in &client.failures {
                 let class = if call.unknown { "w-unknown" } else { "w-fail" };
-                let times = if *times > 1 { format!("{times} calls, the first: ") } else { String::new() };
-                self.bar((call.began, call.ended), class, "", &format!("{name}: {times}{}", call.why.as_deref().unwrap_or_default()));
+                let times = if *times > 1 {
+                    format!("{times} calls, the first: ")
+                } else {
+                    String::new()
+                };
+                self.bar(
+                    (call.began, call.ended),
+                    class,
+                    "",
+                    &format!("{name}: {times}{}", call.why.as_deref().unwrap_or_default()),
+                );
             }
         }
     }
@@ -322,11 +502,24 @@ impl Drawing<'_> {
         if !node.spans.is_empty() {
             self.lane("spans", "sub", LOW);
             // the whole join would cover its parts
-            for (span, _) in node.spans.iter().filter(|(span, _)| span.kind != SpanKind::Join) {
+            for (span, _) in node
+                .spans
+                .iter()
+                .filter(|(span, _)| span.kind != SpanKind::Join)
+            {
                 let word = span.kind.as_str();
-                let (class, text) = if spans::is_late(span.kind, span.took) { (" late", "publish timeout") } else { ("", word) };
+                let (class, text) = if spans::is_late(span.kind, span.took) {
+                    (" late", "publish timeout")
+                } else {
+                    ("", word)
+                };
                 let title = format!("span {word}: {}", spans::words(span.kind));
-                self.bar((span.began, span.began.after(span.took)), &format!("s-span s-{word}{class}"), text, &title);
+                self.bar(
+                    (span.began, span.began.after(span.took)),
+                    &format!("s-span s-{word}{class}"),
+                    text,
+                    &title,
+                );
             }
         }
     }
@@ -335,23 +528,47 @@ impl Drawing<'_> {
         let end = run.ended.unwrap_or_else(|| self.watched());
         let command = &run.command;
         let first = run.phases.first().map_or(end, |(_, seen)| *seen);
-        self.bar((run.began, first), "k-other", "", &format!("kubeadm {command} starts"));
+        self.bar(
+            (run.began, first),
+            "k-other",
+            "",
+            &format!("kubeadm {command} starts"),
+        );
         for (at, (phase, seen)) in run.phases.iter().enumerate() {
             let to = run.phases.get(at + 1).map_or(end, |(_, next)| *next);
-            self.bar((*seen, to), kind(phase), phase, &format!("kubeadm {command}: {phase}"));
+            self.bar(
+                (*seen, to),
+                kind(phase),
+                phase,
+                &format!("kubeadm {command}: {phase}"),
+            );
         }
         if let (Some(error), Some(ended)) = (run.failure(), run.ended) {
-            let text = if run.code.is_none() { "killed" } else { "failed" };
-            let title = format!("kubeadm {command} {text} at {}: {error}", self.scale.time(ended));
+            let text = if run.code.is_none() {
+                "killed"
+            } else {
+                "failed"
+            };
+            let title = format!(
+                "kubeadm {command} {text} at {}: {error}",
+                self.scale.time(ended)
+            );
             let (x, y) = (self.scale.stretch(ended, ended).0, self.lane.0);
             // near the right edge its text is on the left
             let left = self.scale.part(ended) > 0.9;
-            self.flags.push(json!({"x": x, "y": y, "h": ROW, "text": text, "title": title, "left": left}));
+            self.flags.push(
+                json!({"x": x, "y": y, "h": ROW, "text": text, "title": title, "left": left}),
+            );
         }
     }
 
     fn member(&mut self, name: &str, node: &NodeState) {
-        let lives: Vec<&Life> = self.cluster.lives.values().filter(|life| life.node.as_deref() == Some(name)).collect();
+        let lives: Vec<&Life> = self
+            .cluster
+            .lives
+            .values()
+            .filter(|life| life.node.as_deref() == Some(name))
+            .collect();
         let waits = self.waits(name, node);
         if lives.is_empty() && waits.is_empty() {
             return;
@@ -361,13 +578,20 @@ impl Drawing<'_> {
             self.bar((*from, *to), "waits", text, text);
         }
         for life in lives {
-            let end = life.sight(Moment::Removed).map_or(self.watched(), |sight| sight.at);
+            let end = life
+                .sight(Moment::Removed)
+                .map_or(self.watched(), |sight| sight.at);
             for (class, text, from, to) in states(life, end) {
                 self.bar((from, to), class, text, &format!("member {text}"));
             }
         }
         for (from, to) in node.late(self.watched()) {
-            self.bar((from, to), "m-silent late", "publish timeout", "etcd serves no clients until it publishes its name again after 7s");
+            self.bar(
+                (from, to),
+                "m-silent late",
+                "publish timeout",
+                "etcd serves no clients until it publishes its name again after 7s",
+            );
         }
         for (from, to) in &node.silent {
             let to = to.unwrap_or_else(|| self.watched()).max(*from);
@@ -380,7 +604,11 @@ impl Drawing<'_> {
 
 /// The states of a member between its recorded moments.
 fn states(life: &Life, end: Stamp) -> Vec<(&'static str, &'static str, Stamp, Stamp)> {
-    let mut moments: Vec<(Stamp, Moment)> = life.moments.iter().map(|(moment, sight)| (sight.at, *moment)).collect();
+    let mut moments: Vec<(Stamp, Moment)> = life
+        .moments
+        .iter()
+        .map(|(moment, sight)| (sight.at, *moment))
+        .collect();
     moments.sort();
     let mut states: Vec<(&'static str, &'static str, Stamp, Stamp)> = Vec::new();
     for (at, moment) in moments {
@@ -403,16 +631,25 @@ fn states(life: &Life, end: Stamp) -> Vec<(&'static str, &'static str, Stamp, St
 
 fn about_client(name: &str, client: &Client, word: &str) -> String {
     let longest = human(std::time::Duration::from_nanos(client.longest_ns));
-    format!("{name}: {} {word}, {} failed, {} with unknown result; longest gap {longest}", client.total, client.failed, client.unknown)
+    format!(
+        "{name}: {} {word}, {} failed, {} with unknown result; longest gap {longest}",
+        client.total, client.failed, client.unknown
+    )
 }
 
 /// The colour of a phase of kubeadm's.
 fn kind(phase: &str) -> &'static str {
     match phase {
         "init" | "preflight" | "discovery" => "k-check",
-        "certs" | "download-certs" | "kubeconfig" | "control-plane" | "upload-config" | "upload-certs" | "patches" => "k-prep",
+        "certs" | "download-certs" | "kubeconfig" | "control-plane" | "upload-config"
+        | "upload-certs" | "patches" => "k-prep",
         "etcd" | "check-etcd" | "etcd-join" => "k-etcd",
-        "kubelet" | "kubelet-start" | "kubelet-check" | "kubelet-finalize" | "kubelet-wait-bootstrap" | "tls-bootstrap" => "k-kubelet",
+        "kubelet"
+        | "kubelet-start"
+        | "kubelet-check"
+        | "kubelet-finalize"
+        | "kubelet-wait-bootstrap"
+        | "tls-bootstrap" => "k-kubelet",
         "wait-control-plane" | "control-plane-check" => "k-wait",
         "mark-control-plane" | "bootstrap-token" | "addons" => "k-finish",
         _ => "k-other",

@@ -7,7 +7,10 @@ use super::plots::plots;
 use super::scale::Scale;
 use super::short::sentences;
 use super::timeline::{bands, timeline};
-use crate::event::{Calls, Case, CaseEnd, ClusterState, INVARIANTS, Outcome, Seen, Shown, State, Task, TaskState, Verdict};
+use crate::event::{
+    Calls, Case, CaseEnd, ClusterState, INVARIANTS, Outcome, Seen, Shown, State, Task, TaskState,
+    Verdict,
+};
 use crate::report::line::names;
 use crate::report::summary::figures;
 use crate::report::tone;
@@ -28,7 +31,9 @@ pub(super) fn view(run: &State, case: &Case) -> Value {
 
 /// The time axis of a case.
 pub(super) fn scale(run: &State, case: &Case) -> Scale {
-    let last = case.took.map_or(run.cluster.now, |took| case.began.after(took));
+    let last = case
+        .took
+        .map_or(run.cluster.now, |took| case.began.after(took));
     Scale::new(run.zero.unwrap_or(case.began), last)
 }
 
@@ -58,7 +63,8 @@ pub(super) fn view_with_scale(run: &State, case: &Case, scale: Scale) -> Value {
     findings.sort_by_key(|(rank, _)| *rank);
     let notes = |warnings: bool| {
         let of = run.notes.iter().filter(move |note| note.1 == warnings);
-        of.map(|(at, _, text)| (scale.time(*at), text)).collect::<Vec<_>>()
+        of.map(|(at, _, text)| (scale.time(*at), text))
+            .collect::<Vec<_>>()
     };
     json!({
         "title": case.name,
@@ -92,15 +98,23 @@ pub(super) fn view_with_scale(run: &State, case: &Case, scale: Scale) -> Value {
 
 /// Is it a group with a failed task?
 fn fails_inside(case: &Case, group: &Task) -> bool {
-    case.tasks.iter().any(|task| task.plan.group == Some(group.plan.index) && task.trouble().is_some())
+    case.tasks
+        .iter()
+        .any(|task| task.plan.group == Some(group.plan.index) && task.trouble().is_some())
 }
 
 /// The names of the first failed expectations.
 fn failing(case: &Case) -> String {
     const MOST: usize = 3;
-    let all = case.tasks.iter().flat_map(|task| task.verdicts.iter().map(move |seen| (task, &seen.judgement)));
+    let all = case.tasks.iter().flat_map(|task| {
+        task.verdicts
+            .iter()
+            .map(move |seen| (task, &seen.judgement))
+    });
     let failed = all.filter(|(_, judgement)| judgement.verdict == Verdict::Fail);
-    let mut names: Vec<String> = failed.map(|(task, judgement)| format!("{} / {}", task.plan.name, judgement.name)).collect();
+    let mut names: Vec<String> = failed
+        .map(|(task, judgement)| format!("{} / {}", task.plan.name, judgement.name))
+        .collect();
     let more = names.len().saturating_sub(MOST);
     names.truncate(MOST);
     names.extend((more > 0).then(|| format!("{more} more")));
@@ -114,8 +128,18 @@ pub(super) fn ending(case: &Case) -> Ending {
     let all = failed + inconclusive + known + case.verdicts(Verdict::Pass);
     let (class, word, mut sentence) = match case.end() {
         CaseEnd::Failed => {
-            let steps = names(case, |task| task.failed() && task.trouble().is_some() && !fails_inside(case, task));
-            let stopped = names(case, |task| matches!(task.state, TaskState::Ended { outcome: Outcome::Stopped, .. }));
+            let steps = names(case, |task| {
+                task.failed() && task.trouble().is_some() && !fails_inside(case, task)
+            });
+            let stopped = names(case, |task| {
+                matches!(
+                    task.state,
+                    TaskState::Ended {
+                        outcome: Outcome::Stopped,
+                        ..
+                    }
+                )
+            });
             let steps = match (steps.is_empty(), stopped.is_empty()) {
                 (false, _) => format!("What failed: {steps}"),
                 (true, false) => format!("Stopped before it finished: {stopped}"),
@@ -126,43 +150,86 @@ pub(super) fn ending(case: &Case) -> Ending {
                 (0, _) => "; no expectation failed".to_owned(),
                 (_, _) => format!("; {failed} of {all} expectations failed: {}", failing(case)),
             };
-            let broken: Vec<&str> = case.invariants(Verdict::Fail).map(|seen| seen.judgement.name.as_str()).collect();
+            let broken: Vec<&str> = case
+                .invariants(Verdict::Fail)
+                .map(|seen| seen.judgement.name.as_str())
+                .collect();
             let broken = tone::unless_empty(" Broken invariants: ", &broken.join(", "), ".");
             ("fail", "Failed", format!("{steps}{verdicts}.{broken}"))
         }
         CaseEnd::Stopped => {
             let undone = names(case, Task::stopped);
-            ("inconclusive", "Stopped", format!("Stopped before the end of: {undone}. The rest of the run is unknown."))
+            (
+                "inconclusive",
+                "Stopped",
+                format!("Stopped before the end of: {undone}. The rest of the run is unknown."),
+            )
         }
         CaseEnd::Inconclusive => {
-            let invariants: Vec<&str> = case.invariants(Verdict::Inconclusive).map(|seen| seen.judgement.name.as_str()).collect();
+            let invariants: Vec<&str> = case
+                .invariants(Verdict::Inconclusive)
+                .map(|seen| seen.judgement.name.as_str())
+                .collect();
             let sentence = if inconclusive == 0 && !invariants.is_empty() {
-                format!("Nothing failed, but invariants are inconclusive: {}.", invariants.join(", "))
+                format!(
+                    "Nothing failed, but invariants are inconclusive: {}.",
+                    invariants.join(", ")
+                )
             } else {
-                format!("Nothing failed, but {inconclusive} of {all} expectations are inconclusive.")
+                format!(
+                    "Nothing failed, but {inconclusive} of {all} expectations are inconclusive."
+                )
             };
             ("inconclusive", "Inconclusive", sentence)
         }
         CaseEnd::Left => (
             "fail",
             "Passed, not cleaned up",
-            format!("All {all} expectations passed; objects that could not be removed are listed below."),
+            format!(
+                "All {all} expectations passed; objects that could not be removed are listed below."
+            ),
         ),
-        CaseEnd::Passed if all == 0 => ("pass", "Passed", "All steps succeeded; there were no expectations.".to_owned()),
-        CaseEnd::Passed => ("pass", "Passed", format!("{} of {all} expectations passed.", all - known)),
+        CaseEnd::Passed if all == 0 => (
+            "pass",
+            "Passed",
+            "All steps succeeded; there were no expectations.".to_owned(),
+        ),
+        CaseEnd::Passed => (
+            "pass",
+            "Passed",
+            format!("{} of {all} expectations passed.", all - known),
+        ),
     };
     if known > 0 {
         sentence = format!("{sentence} {known} failed as known.");
     }
-    Ending { class, word, sentence }
+    Ending {
+        class,
+        word,
+        sentence,
+    }
 }
 
 fn facts(run: &State, case: &Case) -> Vec<(&'static str, String)> {
     let (id, joinder, engine) = run.about.clone().unwrap_or_default();
-    let choice: Vec<String> = case.choice.iter().map(|(name, value)| format!("{name}={value}")).collect();
-    let wall = format!("{:.0}", case.began.wall).replace('T', " ").replace('Z', " UTC");
-    let exit = run.finished.filter(|_| case.of == 1).map(|(exit, _)| exit.to_string()).unwrap_or_default();
-    let of = if case.of > 1 { format!("{} of {}", case.index, case.of) } else { String::new() };
+    let choice: Vec<String> = case
+        .choice
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    let wall = format!("{:.0}", case.began.wall)
+        .replace('T', " ")
+        .replace('Z', " UTC");
+    let exit = run
+        .finished
+        .filter(|_| case.of == 1)
+        .map(|(exit, _)| exit.to_string())
+        .unwrap_or_default();
+    let of = if case.of > 1 {
+        format!("{} of {}", case.index, case.of)
+    } else {
+        String::new()
+    };
     let mut facts = vec![
         ("workflow", case.file.clone()),
         ("case", of),
@@ -189,53 +256,103 @@ fn step(task: &Task, case: &Case, run: &State, scale: Scale) -> Option<Value> {
     if !task.tail.is_empty() {
         tails.push(json!({"title": "last lines of its output", "lines": task.tail}));
     }
-    let during = |at: Stamp| task.ran.is_some_and(|(from, to)| from <= at && to.is_none_or(|to| at <= to));
-    let warnings = run.notes.iter().filter(|(at, warning, _)| *warning && during(*at));
-    let warnings: Vec<String> = warnings.map(|(at, _, text)| format!("{} {text}", scale.time(*at))).collect();
+    let during = |at: Stamp| {
+        task.ran
+            .is_some_and(|(from, to)| from <= at && to.is_none_or(|to| at <= to))
+    };
+    let warnings = run
+        .notes
+        .iter()
+        .filter(|(at, warning, _)| *warning && during(*at));
+    let warnings: Vec<String> = warnings
+        .map(|(at, _, text)| format!("{} {text}", scale.time(*at)))
+        .collect();
     if !warnings.is_empty() {
         tails.push(json!({"title": "warnings during this step", "lines": warnings}));
     }
     for (node, state) in run.cluster.sorted() {
         for run in state.kubeadm.iter().filter(|run| !run.passed()) {
             if during(run.began) {
-                let how = run.ended.map_or_else(|| "never ended".to_owned(), |at| format!("ended at {}", scale.time(at)));
+                let how = run.ended.map_or_else(
+                    || "never ended".to_owned(),
+                    |at| format!("ended at {}", scale.time(at)),
+                );
                 let phase = run.phase().unwrap_or("no phase");
-                let title = format!("kubeadm {} on {} {how}, in phase {phase}; its last lines", run.command, case.short(node));
+                let title = format!(
+                    "kubeadm {} on {} {how}, in phase {phase}; its last lines",
+                    run.command,
+                    case.short(node)
+                );
                 tails.push(json!({"title": title, "lines": run.tail}));
             }
         }
     }
-    let (class, word) = if task.failed() { ("fail", "FAIL") } else { ("known", "IGNORED") };
+    let (class, word) = if task.failed() {
+        ("fail", "FAIL")
+    } else {
+        ("known", "IGNORED")
+    };
     let (task, wanted) = (&task.plan.name, &task.plan.what);
     let name = "the step itself";
-    Some(json!({"class": class, "word": word, "task": task, "name": name, "wanted": wanted, "saw": saw, "evidence": [], "tails": tails}))
+    Some(
+        json!({"class": class, "word": word, "task": task, "name": name, "wanted": wanted, "saw": saw, "evidence": [], "tails": tails}),
+    )
 }
 
 /// kubeadm's calls to etcd: a header, then a row per node and method; empty if no proxy recorded any.
 fn calls(cluster: &ClusterState, case: &Case) -> Vec<Vec<String>> {
-    let head = ["node", "call", "times", "ok", "refused by etcd", "no answer", "hit by a fault", "longest"];
+    let head = [
+        "node",
+        "call",
+        "times",
+        "ok",
+        "refused by etcd",
+        "no answer",
+        "hit by a fault",
+        "longest",
+    ];
     let row = |((node, method), calls): (&(String, String), &Calls)| {
-        let refused: Vec<String> = calls.refused.iter().map(|(code, times)| format!("{times} with code {code}")).collect();
-        let dash = |n: u64| if n == 0 { "–".to_owned() } else { n.to_string() };
+        let refused: Vec<String> = calls
+            .refused
+            .iter()
+            .map(|(code, times)| format!("{times} with code {code}"))
+            .collect();
+        let dash = |n: u64| {
+            if n == 0 {
+                "–".to_owned()
+            } else {
+                n.to_string()
+            }
+        };
         vec![
             case.short(node).to_owned(),
             method.clone(),
             calls.all.to_string(),
             dash(calls.ok),
-            if refused.is_empty() { "–".to_owned() } else { refused.join(", ") },
+            if refused.is_empty() {
+                "–".to_owned()
+            } else {
+                refused.join(", ")
+            },
             dash(calls.silent),
             dash(calls.disturbed),
             human(calls.longest),
         ]
     };
     let head = (!cluster.faults.calls.is_empty()).then(|| head.map(str::to_owned).to_vec());
-    head.into_iter().chain(cluster.faults.calls.iter().map(row)).collect()
+    head.into_iter()
+        .chain(cluster.faults.calls.iter().map(row))
+        .collect()
 }
 
 fn finding(task: &Task, seen: &Seen, scale: Scale) -> Value {
     let verdict = seen.judgement.verdict;
     let known = ("known", "IGNORED");
-    let words = if verdict == Verdict::Fail && task.forgiven() { known } else { (tone::class(verdict), tone::verdict(verdict).1) };
+    let words = if verdict == Verdict::Fail && task.forgiven() {
+        known
+    } else {
+        (tone::class(verdict), tone::verdict(verdict).1)
+    };
     shown(&task.plan.name, seen, words, scale)
 }
 
@@ -257,15 +374,29 @@ fn invariants(case: &Case, scale: Scale) -> Vec<Value> {
         Verdict::NotApplicable => ("known", "NOT APPLICABLE"),
         _ => (tone::class(verdict), tone::verdict(verdict).1),
     };
-    let order = [Verdict::Fail, Verdict::Inconclusive, Verdict::Known, Verdict::Pass, Verdict::NotApplicable];
-    let sorted = order.into_iter().flat_map(|verdict| case.invariants(verdict));
-    sorted.map(|seen| shown(INVARIANTS, seen, words(seen.judgement.verdict), scale)).collect()
+    let order = [
+        Verdict::Fail,
+        Verdict::Inconclusive,
+        Verdict::Known,
+        Verdict::Pass,
+        Verdict::NotApplicable,
+    ];
+    let sorted = order
+        .into_iter()
+        .flat_map(|verdict| case.invariants(verdict));
+    sorted
+        .map(|seen| shown(INVARIANTS, seen, words(seen.judgement.verdict), scale))
+        .collect()
 }
 
 fn shown(task: &str, seen: &Seen, (class, word): (&str, &str), scale: Scale) -> Value {
     let j = &seen.judgement;
     let evidence = |shown: &Shown| {
-        let (time, text) = shown.sample.as_ref().map(|(at, text)| (scale.time(*at), text.to_string())).unzip();
+        let (time, text) = shown
+            .sample
+            .as_ref()
+            .map(|(at, text)| (scale.time(*at), text.to_string()))
+            .unzip();
         json!({"seq": shown.seq, "time": time, "text": text.unwrap_or_default(), "last": shown.last})
     };
     json!({
@@ -283,8 +414,16 @@ fn shown(task: &str, seen: &Seen, (class, word): (&str, &str), scale: Scale) -> 
 fn row(task: &Task) -> Value {
     let (class, outcome, took) = match &task.state {
         TaskState::Waiting => ("inconclusive", "did not run".to_owned(), String::new()),
-        TaskState::Running { .. } => ("inconclusive", "was running when this page was written".to_owned(), String::new()),
-        TaskState::Ended { outcome, counts, took } => {
+        TaskState::Running { .. } => (
+            "inconclusive",
+            "was running when this page was written".to_owned(),
+            String::new(),
+        ),
+        TaskState::Ended {
+            outcome,
+            counts,
+            took,
+        } => {
             let word = match outcome {
                 Outcome::Passed if *counts => "an expectation failed",
                 Outcome::Passed => "passed",
@@ -303,7 +442,11 @@ fn row(task: &Task) -> Value {
         }
     };
     let plan = &task.plan;
-    let limit = if plan.limit == std::time::Duration::MAX { String::new() } else { human(plan.limit) };
+    let limit = if plan.limit == std::time::Duration::MAX {
+        String::new()
+    } else {
+        human(plan.limit)
+    };
     json!({
         "index": plan.index,
         // does it belong to a group?

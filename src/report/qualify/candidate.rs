@@ -45,7 +45,10 @@ struct Contents {
 
 impl Contents {
     fn of(image: &UsedImage) -> Self {
-        Self { etcd: image.etcd.clone(), own_id: image.own_id.clone() }
+        Self {
+            etcd: image.etcd.clone(),
+            own_id: image.own_id.clone(),
+        }
     }
 
     fn are_in(&self, image: &UsedImage) -> bool {
@@ -66,7 +69,12 @@ pub(super) struct Candidates {
 
 impl Candidates {
     pub(super) fn new(new: Candidate, old: Candidate) -> Self {
-        Self { new, old, in_use: BTreeMap::new(), recorded: BTreeMap::new() }
+        Self {
+            new,
+            old,
+            in_use: BTreeMap::new(),
+            recorded: BTreeMap::new(),
+        }
     }
 
     pub(super) fn get(&self, side: Side) -> &Candidate {
@@ -87,7 +95,9 @@ impl Candidates {
 
     /// The version of etcd in the rounds that count, if it is known.
     pub(super) fn etcd(&self, side: Side) -> Option<&str> {
-        self.contents(side).map(|contents| contents.etcd.as_str()).filter(|etcd| !etcd.is_empty())
+        self.contents(side)
+            .map(|contents| contents.etcd.as_str())
+            .filter(|etcd| !etcd.is_empty())
     }
 
     fn contents(&self, side: Side) -> Option<&Contents> {
@@ -97,14 +107,23 @@ impl Candidates {
     /// Does the image have the version and the name of this side?
     fn names(&self, side: Side, image: &UsedImage) -> bool {
         let is_named_by = |candidate: &Candidate| candidate.image.as_ref() == Some(&image.name);
-        let is_release = image.own_id.is_none() && !is_named_by(&self.new) && !is_named_by(&self.old);
+        let is_release =
+            image.own_id.is_none() && !is_named_by(&self.new) && !is_named_by(&self.old);
 
         let candidate = self.get(side);
-        candidate.version == image.kubernetes && if candidate.image.is_some() { is_named_by(candidate) } else { is_release }
+        candidate.version == image.kubernetes
+            && if candidate.image.is_some() {
+                is_named_by(candidate)
+            } else {
+                is_release
+            }
     }
 
     fn has(&self, side: Side, image: &UsedImage) -> bool {
-        self.names(side, image) && self.contents(side).is_some_and(|contents| contents.are_in(image))
+        self.names(side, image)
+            && self
+                .contents(side)
+                .is_some_and(|contents| contents.are_in(image))
     }
 
     /// Did the round run with this side only?
@@ -115,18 +134,25 @@ impl Candidates {
     /// Did the round begin with the old side, and upgrade to the new one?
     pub(super) fn upgraded_in(&self, round: &Entry) -> bool {
         // a ledger without the key `upgrade` names only the version, in `case`
-        let ends_with_new = round.upgrade.as_ref().map_or(self.new.image.is_none(), |image| self.has(Side::New, image));
+        let ends_with_new = round
+            .upgrade
+            .as_ref()
+            .map_or(self.new.image.is_none(), |image| self.has(Side::New, image));
         ends_with_new && self.has(Side::Old, &round.node_image())
     }
 
     /// Removes the rounds that belong to neither side. Returns a warning for each kind of them.
     pub(super) fn select(&mut self, rounds: &mut Vec<Entry>) -> Vec<String> {
         let sides = [Side::New, Side::Old].into_iter();
-        self.recorded = sides.filter_map(|side| Some((side, self.most_frequent(side, rounds)?))).collect();
+        self.recorded = sides
+            .filter_map(|side| Some((side, self.most_frequent(side, rounds)?)))
+            .collect();
 
         let mut left_out: BTreeMap<String, usize> = BTreeMap::new();
         rounds.retain(|round| {
-            let Some(difference) = self.difference_of(round) else { return true };
+            let Some(difference) = self.difference_of(round) else {
+                return true;
+            };
             *left_out.entry(difference).or_default() += 1;
             false
         });
@@ -139,13 +165,19 @@ impl Candidates {
     }
 
     fn most_frequent(&self, side: Side, rounds: &[Entry]) -> Option<Contents> {
-        let images = rounds.iter().filter(|round| round.custom.is_empty()).flat_map(images_of);
+        let images = rounds
+            .iter()
+            .filter(|round| round.custom.is_empty())
+            .flat_map(images_of);
 
         let mut counts: BTreeMap<Contents, usize> = BTreeMap::new();
         for image in images.filter(|image| self.names(side, image)) {
             *counts.entry(Contents::of(&image)).or_default() += 1;
         }
-        counts.into_iter().max_by_key(|(contents, count)| (!contents.etcd.is_empty(), *count)).map(|(contents, _)| contents)
+        counts
+            .into_iter()
+            .max_by_key(|(contents, count)| (!contents.etcd.is_empty(), *count))
+            .map(|(contents, _)| contents)
     }
 
     /// What a round ran with that neither side has.
@@ -154,17 +186,33 @@ impl Candidates {
             return Some(format!("custom {}", round.custom.join(" and ")));
         }
 
-        let image = images_of(round).find(|image| !self.has(Side::New, image) && !self.has(Side::Old, image))?;
-        let UsedImage { name, kubernetes, etcd, own_id } = &image;
-        let side = [Side::New, Side::Old].into_iter().find(|side| self.names(*side, &image));
+        let image = images_of(round)
+            .find(|image| !self.has(Side::New, image) && !self.has(Side::Old, image))?;
+        let UsedImage {
+            name,
+            kubernetes,
+            etcd,
+            own_id,
+        } = &image;
+        let side = [Side::New, Side::Old]
+            .into_iter()
+            .find(|side| self.names(*side, &image));
         Some(match (side, own_id) {
             _ if kubernetes.is_empty() => "etcd alone".to_owned(),
             (None, _) if ![&self.new.version, &self.old.version].contains(&kubernetes) => {
-                format!("Kubernetes {kubernetes}, and not {} or {}", self.new.version, self.old.version)
+                format!(
+                    "Kubernetes {kubernetes}, and not {} or {}",
+                    self.new.version, self.old.version
+                )
             }
-            (None, _) => format!("the image {name}; name it with --image or --against-image to compare it"),
+            (None, _) => {
+                format!("the image {name}; name it with --image or --against-image to compare it")
+            }
             (Some(_), Some(id)) => format!("another build of {name}, which had the ID {id}"),
-            (Some(side), None) => format!("{kubernetes} and etcd {etcd}, and not etcd {}", self.etcd(side).unwrap_or("of this image")),
+            (Some(side), None) => format!(
+                "{kubernetes} and etcd {etcd}, and not etcd {}",
+                self.etcd(side).unwrap_or("of this image")
+            ),
         })
     }
 }
@@ -179,10 +227,15 @@ pub(super) fn mark_known_bugs(round: &mut Entry) {
         return;
     }
 
-    let (bugs, mut others): (Vec<Reason>, Vec<Reason>) = round.reasons.drain(..).partition(|reason| reason.check.contains(KNOWN_BAD));
+    let (bugs, mut others): (Vec<Reason>, Vec<Reason>) = round
+        .reasons
+        .drain(..)
+        .partition(|reason| reason.check.contains(KNOWN_BAD));
     for bug in &bugs {
         let task = bug.task();
-        let has_other_failure = others.iter().any(|reason| reason.task() == task && reason.check.ends_with(BESIDES_KNOWN_BUG));
+        let has_other_failure = others
+            .iter()
+            .any(|reason| reason.task() == task && reason.check.ends_with(BESIDES_KNOWN_BUG));
         others.retain(|reason| has_other_failure || reason.task() != task);
     }
     round.reasons = others;

@@ -48,12 +48,21 @@ pub struct Test {
 impl Test {
     /// Its workflow and case: `bugs/killed-at-boundary boundary=added`.
     pub fn name(&self) -> String {
-        format!("{} {}", self.workflow, self.case).trim_end().to_owned()
+        format!("{} {}", self.workflow, self.case)
+            .trim_end()
+            .to_owned()
     }
 
     /// joinder's arguments that run it with a version.
-    pub fn arguments(&self, version: &str, image: &str, upgrade_image: Option<&str>) -> Vec<String> {
-        let mut arguments: Vec<String> = ["run", &self.workflow, "--image", image].map(str::to_owned).into();
+    pub fn arguments(
+        &self,
+        version: &str,
+        image: &str,
+        upgrade_image: Option<&str>,
+    ) -> Vec<String> {
+        let mut arguments: Vec<String> = ["run", &self.workflow, "--image", image]
+            .map(str::to_owned)
+            .into();
         if let Some(upgrade_image) = upgrade_image.filter(|_| self.has_upgrade_step) {
             arguments.extend(["--upgrade-image".to_owned(), upgrade_image.to_owned()]);
         }
@@ -65,13 +74,18 @@ impl Test {
     }
 
     fn title(&self) -> String {
-        markdown(&if self.case.is_empty() { self.summary.clone() } else { format!("{}, with {}", self.summary, self.case) })
+        markdown(&if self.case.is_empty() {
+            self.summary.clone()
+        } else {
+            format!("{}, with {}", self.summary, self.case)
+        })
     }
 
     /// The command that repeats a round.
     fn command(&self, round: &Entry) -> String {
         let upgrade_image = round.upgrade.as_ref().map(|image| image.name.as_str());
-        let arguments = shell::line(&self.arguments(&round.kubernetes, &round.image, upgrade_image));
+        let arguments =
+            shell::line(&self.arguments(&round.kubernetes, &round.image, upgrade_image));
         format!("joinder {arguments}")
     }
 }
@@ -116,7 +130,13 @@ impl Comparison {
     /// A comparison without rounds.
     pub fn new(new: Candidate, old: Candidate, tests: Vec<Test>) -> Self {
         let candidates = Candidates::new(new, old);
-        Self { new: candidates.title(Side::New), old: candidates.title(Side::Old), candidates, tests, rounds: Rounds::default() }
+        Self {
+            new: candidates.title(Side::New),
+            old: candidates.title(Side::Old),
+            candidates,
+            tests,
+            rounds: Rounds::default(),
+        }
     }
 
     /// From the next reading on, only rounds with the contents of this image count for the side. Default: the image with the most rounds.
@@ -153,7 +173,11 @@ impl Comparison {
 
     /// The result of a test so far: `failed in 2 of 3 rounds`.
     pub fn result(&self, test: &Test, side: Side) -> String {
-        if test.is_upgrade && side == Side::Old { "–".to_owned() } else { self.seen(test, side).words() }
+        if test.is_upgrade && side == Side::Old {
+            "–".to_owned()
+        } else {
+            self.seen(test, side).words()
+        }
     }
 
     /// A test by its index.
@@ -162,9 +186,17 @@ impl Comparison {
     }
 
     fn rounds(&self, test: &Test, side: Side) -> impl Iterator<Item = &Entry> {
-        let of_test = self.rounds.all.iter().filter(move |round| round.workflow == test.workflow && round.case == test.case);
+        let of_test = self
+            .rounds
+            .all
+            .iter()
+            .filter(move |round| round.workflow == test.workflow && round.case == test.case);
         of_test.filter(move |round| {
-            if test.is_upgrade { side == Side::New && self.candidates.upgraded_in(round) } else { self.candidates.ran_with(side, round) }
+            if test.is_upgrade {
+                side == Side::New && self.candidates.upgraded_in(round)
+            } else {
+                self.candidates.ran_with(side, round)
+            }
         })
     }
 
@@ -172,7 +204,11 @@ impl Comparison {
         let mut seen = Seen::default();
         for round in self.rounds(test, side) {
             match round.outcome {
-                Outcome::Failed if test.is_upgrade && !round.ms.tasks.contains_key(UPGRADE_TASK) => seen.inconclusive += 1,
+                Outcome::Failed
+                    if test.is_upgrade && !round.ms.tasks.contains_key(UPGRADE_TASK) =>
+                {
+                    seen.inconclusive += 1
+                }
                 _ if failures(round).next().is_some() => seen.failed.push(round),
                 Outcome::Inconclusive => seen.inconclusive += 1,
                 _ => seen.passed += 1,
@@ -188,19 +224,29 @@ impl Comparison {
 
     /// What to run next. `cannot` are those that could not be started.
     pub fn next(&self, cannot: &[(usize, Side)]) -> Option<(usize, Side)> {
-        self.next_of(self.tests.len().min(FIRST_PART), ENOUGH, cannot).or_else(|| self.next_of(self.tests.len(), TIMED, cannot))
+        self.next_of(self.tests.len().min(FIRST_PART), ENOUGH, cannot)
+            .or_else(|| self.next_of(self.tests.len(), TIMED, cannot))
     }
 
     /// Of the first `count` tests: all with the new version, and what fails also with the old one; then the rest with the old one; then
     /// `timed` rounds of the first test with both in turn.
-    fn next_of(&self, count: usize, timed: usize, cannot: &[(usize, Side)]) -> Option<(usize, Side)> {
+    fn next_of(
+        &self,
+        count: usize,
+        timed: usize,
+        cannot: &[(usize, Side)],
+    ) -> Option<(usize, Side)> {
         let lacks = |at: usize, side: Side, wanted: usize| {
             let seen = self.seen(&self.tests[at], side);
-            !cannot.contains(&(at, side)) && seen.conclusive() < wanted && seen.inconclusive < ROUNDS
+            !cannot.contains(&(at, side))
+                && seen.conclusive() < wanted
+                && seen.inconclusive < ROUNDS
         };
         for (at, test) in self.tests[..count].iter().enumerate() {
             let new = self.seen(test, Side::New);
-            let unknown = new.failures().any(|(round, reason)| !round.known.contains(reason));
+            let unknown = new
+                .failures()
+                .any(|(round, reason)| !round.known.contains(reason));
             let wanted = if unknown { ROUNDS } else { 1 };
             if lacks(at, Side::New, wanted) {
                 return Some((at, Side::New));
@@ -212,8 +258,12 @@ impl Comparison {
         let old = (0..count).find(|at| !self.tests[*at].is_upgrade && lacks(*at, Side::Old, 1));
         old.map(|at| (at, Side::Old)).or_else(|| {
             let first = self.tests.first().filter(|test| !test.is_upgrade)?;
-            let sides = [Side::New, Side::Old].into_iter().filter(|side| lacks(0, *side, timed));
-            sides.min_by_key(|side| self.count(first, *side)).map(|side| (0, side))
+            let sides = [Side::New, Side::Old]
+                .into_iter()
+                .filter(|side| lacks(0, *side, timed));
+            sides
+                .min_by_key(|side| self.count(first, *side))
+                .map(|side| (0, side))
         })
     }
 
@@ -221,29 +271,68 @@ impl Comparison {
     pub fn page(&self) -> (String, Finding) {
         let (new, old) = (&self.new, &self.old);
         let mut groups: BTreeMap<Group, Vec<&Test>> = BTreeMap::new();
-        self.tests.iter().for_each(|test| groups.entry(self.group(test)).or_default().push(test));
+        self.tests
+            .iter()
+            .for_each(|test| groups.entry(self.group(test)).or_default().push(test));
         let count = |group| groups.get(&group).map_or(0, Vec::len);
-        let not_compared = groups.get(&Group::Open).into_iter().flatten().any(|test| !self.seen(test, Side::New).failed.is_empty());
+        let not_compared = groups
+            .get(&Group::Open)
+            .into_iter()
+            .flatten()
+            .any(|test| !self.seen(test, Side::New).failed.is_empty());
         let (finding, verdict) = match count(Group::Worse) {
-            0 if count(Group::Open) == self.tests.len() => (Finding::Unknown, "No test has finished.".to_owned()),
-            0 if not_compared => (Finding::Unknown, format!("A test fails with {new} and has no result with {old} yet.")),
-            0 if self.rounds.is_incomplete => (Finding::Unknown, "A part of a ledger cannot be read, and may hide a problem.".to_owned()),
-            0 if count(Group::Open) > 0 => (Finding::Incomplete, "Too few tests have run to rule out a new problem.".to_owned()),
+            0 if count(Group::Open) == self.tests.len() => {
+                (Finding::Unknown, "No test has finished.".to_owned())
+            }
+            0 if not_compared => (
+                Finding::Unknown,
+                format!("A test fails with {new} and has no result with {old} yet."),
+            ),
+            0 if self.rounds.is_incomplete => (
+                Finding::Unknown,
+                "A part of a ledger cannot be read, and may hide a problem.".to_owned(),
+            ),
+            0 if count(Group::Open) > 0 => (
+                Finding::Incomplete,
+                "Too few tests have run to rule out a new problem.".to_owned(),
+            ),
             0 => (Finding::Nothing, "No new problem was found.".to_owned()),
-            1 => (Finding::Worse, format!("1 test found a new problem in {new}.")),
-            n => (Finding::Worse, format!("{n} tests found a new problem in {new}.")),
+            1 => (
+                Finding::Worse,
+                format!("1 test found a new problem in {new}."),
+            ),
+            n => (
+                Finding::Worse,
+                format!("{n} tests found a new problem in {new}."),
+            ),
         };
         let open = match count(Group::Open) {
             0 => String::new(),
-            n => format!(" **Incomplete:** only {} of {} tests have a result.", self.tests.len() - n, self.tests.len()),
+            n => format!(
+                " **Incomplete:** only {} of {} tests have a result.",
+                self.tests.len() - n,
+                self.tests.len()
+            ),
         };
         let mut text = format!("# Kubernetes {new} compared with {old}\n\n**{verdict}**{open}\n\n");
-        text.extend(groups.iter().map(|(group, tests)| format!("- {}: {}\n", self.heading(*group), tests.len())));
-        let (summary, times) =
-            self.times().unwrap_or_else(|| (format!("not compared, which takes {ENOUGH} rounds with each version"), String::new()));
+        text.extend(
+            groups
+                .iter()
+                .map(|(group, tests)| format!("- {}: {}\n", self.heading(*group), tests.len())),
+        );
+        let (summary, times) = self.times().unwrap_or_else(|| {
+            (
+                format!("not compared, which takes {ENOUGH} rounds with each version"),
+                String::new(),
+            )
+        });
         let _ = writeln!(text, "- Times: {summary}");
         text += &self.method();
-        text.extend([Side::New, Side::Old].into_iter().filter_map(|side| warn_of_unknown_minor(&self.candidate(side).version)));
+        text.extend(
+            [Side::New, Side::Old]
+                .into_iter()
+                .filter_map(|side| warn_of_unknown_minor(&self.candidate(side).version)),
+        );
         for skipped in &self.rounds.doubts {
             let _ = writeln!(text, "\nWarning: {}", markdown(skipped));
         }
@@ -273,7 +362,10 @@ impl Comparison {
         let etcd = match [Side::New, Side::Old].map(|side| self.etcd(side).map(markdown)) {
             [Some(new), Some(old)] if new == old => format!(" Both versions ran with etcd {new}."),
             [Some(new), Some(old)] => {
-                format!(" {} ran with etcd {new} and {} with etcd {old}, so a difference may come from etcd.", self.new, self.old)
+                format!(
+                    " {} ran with etcd {new} and {} with etcd {old}, so a difference may come from etcd.",
+                    self.new, self.old
+                )
             }
             [Some(new), None] => format!(" {} ran with etcd {new}.", self.new),
             [None, Some(old)] => format!(" {} ran with etcd {old}.", self.old),
@@ -300,27 +392,60 @@ impl Comparison {
     /// A test that failed, with an error of each version and the command that repeats the first.
     fn problem(&self, test: &Test) -> String {
         let [new, old] = [Side::New, Side::Old].map(|side| self.seen(test, side));
-        let old_words = if test.is_upgrade { String::new() } else { format!("; {}: {}", self.old, old.words()) };
-        let mut text = format!("- **{}**\n  - {}: {}{old_words}\n", test.title(), self.new, new.words());
-        let errors = [(&self.new, new.new_failure(&old).or_else(|| new.failures().next())), (&self.old, old.failures().next())];
-        let errors: Vec<_> = errors.into_iter().filter_map(|(version, error)| Some((version, error?))).collect();
+        let old_words = if test.is_upgrade {
+            String::new()
+        } else {
+            format!("; {}: {}", self.old, old.words())
+        };
+        let mut text = format!(
+            "- **{}**\n  - {}: {}{old_words}\n",
+            test.title(),
+            self.new,
+            new.words()
+        );
+        let errors = [
+            (
+                &self.new,
+                new.new_failure(&old).or_else(|| new.failures().next()),
+            ),
+            (&self.old, old.failures().next()),
+        ];
+        let errors: Vec<_> = errors
+            .into_iter()
+            .filter_map(|(version, error)| Some((version, error?)))
+            .collect();
         for (version, (_, why)) in &errors {
             let _ = writeln!(text, "  - Error with {version}: {}", markdown(&why.saw));
             if let Some((_, issue)) = why.check.split_once(KNOWN_BAD) {
-                let path = issue.replace('#', "/issues/").replace(|c: char| !c.is_ascii_alphanumeric() && !"/._-".contains(c), "");
-                let _ = writeln!(text, "    - This is a known bug. Its report, cause or fix: <https://github.com/{path}>");
+                let path = issue.replace('#', "/issues/").replace(
+                    |c: char| !c.is_ascii_alphanumeric() && !"/._-".contains(c),
+                    "",
+                );
+                let _ = writeln!(
+                    text,
+                    "    - This is a known bug. Its report, cause or fix: <https://github.com/{path}>"
+                );
             }
         }
-        text.extend(errors.first().map(|(_, (round, _))| format!("  - Repeat it: {}\n", code_span(&test.command(round)))));
+        text.extend(errors.first().map(|(_, (round, _))| {
+            format!("  - Repeat it: {}\n", code_span(&test.command(round)))
+        }));
         text
     }
 
     /// Tests with their results, and with their commands if they have run.
     fn table(&self, note: &str, tests: &[&Test]) -> String {
-        let mut text = format!("{note}\n\n| test | {} | {} | command |\n|---|---|---|---|\n", self.new, self.old);
+        let mut text = format!(
+            "{note}\n\n| test | {} | {} | command |\n|---|---|---|---|\n",
+            self.new, self.old
+        );
         for test in tests {
             let [new, old] = [Side::New, Side::Old].map(|side| self.result(test, side));
-            let command = self.rounds(test, Side::New).next().map(|round| code_cell(&test.command(round))).unwrap_or_default();
+            let command = self
+                .rounds(test, Side::New)
+                .next()
+                .map(|round| code_cell(&test.command(round)))
+                .unwrap_or_default();
             let _ = writeln!(text, "| {} | {new} | {old} | {command} |", test.title());
         }
         text
@@ -331,18 +456,31 @@ impl Comparison {
         let test = self.tests.first()?;
         let row = |what: &str, of: fn(&Entry) -> Option<u64>| {
             let [new, old] = [Side::New, Side::Old].map(|side| {
-                let passed = self.rounds(test, side).filter(|round| round.outcome == Outcome::Passed);
-                passed.filter_map(of).map(Duration::from_millis).collect::<Vec<_>>()
+                let passed = self
+                    .rounds(test, side)
+                    .filter(|round| round.outcome == Outcome::Passed);
+                passed
+                    .filter_map(of)
+                    .map(Duration::from_millis)
+                    .collect::<Vec<_>>()
             });
             let (cells, result) = (compared(&new, &old)?, difference(&new, &old));
-            Some((format!("{result} in {what}"), format!("| {what} | {cells} | {result} |\n")))
+            Some((
+                format!("{result} in {what}"),
+                format!("| {what} | {cells} | {result} |\n"),
+            ))
         };
-        let rows = [row("`kubeadm init`", |round| round.ms.init), row("the joins", |round| round.ms.joins)];
+        let rows = [
+            row("`kubeadm init`", |round| round.ms.init),
+            row("the joins", |round| round.ms.joins),
+        ];
         let (words, rows): (Vec<String>, String) = rows.into_iter().flatten().unzip();
         let (what, new, old) = (markdown(&test.summary), &self.new, &self.old);
         let head = "the median, and the middle half of all rounds in brackets. \
                     *No clear difference* means that chance can explain it; with few rounds, that can hide a real one";
-        let part = format!("\n## Times\n\n{what}: {head}.\n\n| | {new} | {old} | ratio | |\n|---|---|---|---|---|\n{rows}");
+        let part = format!(
+            "\n## Times\n\n{what}: {head}.\n\n| | {new} | {old} | ratio | |\n|---|---|---|---|---|\n{rows}"
+        );
         (!words.is_empty()).then(|| (words.join(", "), part))
     }
 }

@@ -15,10 +15,23 @@ pub(super) fn ignored_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) 
             ("kubeadm", spec.kubeadm.is_some()),
             ("timeouts", spec.timeouts != Timeouts::default()),
         ];
-        (cluster, settings, "this needs Kubernetes, but `members` makes the cluster etcd alone", "remove this or `members`")
+        (
+            cluster,
+            settings,
+            "this needs Kubernetes, but `members` makes the cluster etcd alone",
+            "remove this or `members`",
+        )
     } else {
-        let settings = vec![("nodes", spec.etcd.nodes.is_some()), ("env", !spec.etcd.env.0.is_empty())];
-        (cluster.key("etcd"), settings, "this is for etcd alone", "remove it, or set `members` and no `kubernetes`")
+        let settings = vec![
+            ("nodes", spec.etcd.nodes.is_some()),
+            ("env", !spec.etcd.env.0.is_empty()),
+        ];
+        (
+            cluster.key("etcd"),
+            settings,
+            "this is for etcd alone",
+            "remove it, or set `members` and no `kubernetes`",
+        )
     };
     for (key, _) in settings.into_iter().filter(|(_, is_set)| *is_set) {
         findings.wrong_with(&parent.key(key), what, help);

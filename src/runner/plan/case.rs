@@ -63,9 +63,16 @@ pub(super) struct Given<'a> {
 
 /// Plans one case; errors go to `problems`. `whole`: nothing that the tasks could need is missing from the tree because of an error.
 /// Returns the plan, if it could be made, and whether the tasks were not checked against each other because some have errors.
-pub(super) fn plan(root: &Node, whole: bool, given: Given<'_>, problems: &mut Vec<Problem>) -> (Option<Plan>, bool) {
+pub(super) fn plan(
+    root: &Node,
+    whole: bool,
+    given: Given<'_>,
+    problems: &mut Vec<Problem>,
+) -> (Option<Plan>, bool) {
     let read = decode::<Workflow>(root, problems);
-    let Some(mut case) = read.value else { return (None, false) };
+    let Some(mut case) = read.value else {
+        return (None, false);
+    };
     let mut findings = Findings::new(root, problems);
     let topology = topology(&case.cluster, given.name, &mut findings);
     texts(&case.cluster, &mut findings);
@@ -79,12 +86,31 @@ pub(super) fn plan(root: &Node, whole: bool, given: Given<'_>, problems: &mut Ve
     if case.tasks.is_empty() {
         findings.wrong(&path, "the workflow has no tasks");
     }
-    number(&mut case.tasks, &path, &mut 0, &mut BTreeMap::new(), &mut findings);
-    let Some(topology) = topology else { return (None, true) };
+    number(
+        &mut case.tasks,
+        &path,
+        &mut 0,
+        &mut BTreeMap::new(),
+        &mut findings,
+    );
+    let Some(topology) = topology else {
+        return (None, true);
+    };
     check::known_bad(&case.known_bad, &case.tasks, &mut findings);
-    check::tasks(&case.tasks, &topology, &case.cluster, &case.load, &mut findings);
+    check::tasks(
+        &case.tasks,
+        &topology,
+        &case.cluster,
+        &case.load,
+        &mut findings,
+    );
     let stem = given.file.file_stem().unwrap_or_default().to_string_lossy();
-    let choice = given.choice.iter().fold(String::new(), |text, (name, value)| format!("{text} {name}={value}"));
+    let choice = given
+        .choice
+        .iter()
+        .fold(String::new(), |text, (name, value)| {
+            format!("{text} {name}={value}")
+        });
     let plan = Plan {
         workflow: root.json(&["vars", "env"]),
         language: Language::V2,
@@ -100,7 +126,11 @@ pub(super) fn plan(root: &Node, whole: bool, given: Given<'_>, problems: &mut Ve
         invariants: case.invariants,
         tasks: case.tasks,
     };
-    if let Some(Ok(version)) = plan.cluster.kubernetes.as_deref().map(VersionRequest::parse)
+    if let Some(Ok(version)) = plan
+        .cluster
+        .kubernetes
+        .as_deref()
+        .map(VersionRequest::parse)
         && let Err(why) = plan.supported_by(&version.oldest(), None)
     {
         findings.wrong(&Path::default().key("cluster").key("kubernetes"), why);
@@ -109,23 +139,48 @@ pub(super) fn plan(root: &Node, whole: bool, given: Given<'_>, problems: &mut Ve
 }
 
 /// Numbers the tasks (those of a group after it) and checks their names. A name that an imported file repeats gets a number.
-fn number(tasks: &mut [Task], list: &Path, last: &mut usize, names: &mut BTreeMap<String, usize>, findings: &mut Findings<'_>) {
+fn number(
+    tasks: &mut [Task],
+    list: &Path,
+    last: &mut usize,
+    names: &mut BTreeMap<String, usize>,
+    findings: &mut Findings<'_>,
+) {
     for (at, task) in tasks.iter_mut().enumerate() {
         let path = list.index(at);
         *last += 1;
         task.index = *last;
         if task.name.trim().is_empty() {
-            findings.wrong_with(&path, "this task has no name", "add `name: …`, which logs and reports show");
+            findings.wrong_with(
+                &path,
+                "this task has no name",
+                "add `name: …`, which logs and reports show",
+            );
         } else if task.name.contains(char::is_control) {
-            findings.wrong(&path.key("name"), format!("the name {:?} contains a character that would break log lines", task.name));
+            findings.wrong(
+                &path.key("name"),
+                format!(
+                    "the name {:?} contains a character that would break log lines",
+                    task.name
+                ),
+            );
         } else if names.contains_key(&task.name) && !findings.is_imported(&path.key("name")) {
-            findings.wrong(&path.key("name"), format!("an earlier task is already named {:?}", task.name));
+            findings.wrong(
+                &path.key("name"),
+                format!("an earlier task is already named {:?}", task.name),
+            );
         } else if names.contains_key(&task.name) {
             task.name = numbered_name(&task.name, names);
         }
         names.entry(task.name.clone()).or_insert(1);
         if let Step::Group(group) = &mut task.step {
-            number(&mut group.tasks, &path.key("group").key("tasks"), last, names, findings);
+            number(
+                &mut group.tasks,
+                &path.key("group").key("tasks"),
+                last,
+                names,
+                findings,
+            );
         }
     }
 }
@@ -145,11 +200,31 @@ fn numbered_name(name: &str, names: &mut BTreeMap<String, usize>) -> String {
 /// Checks versions and kubeadm documents, whose format the types do not check.
 fn texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
     let at = Path::default().key("cluster");
-    let kubernetes = spec.kubernetes.as_deref().and_then(|version| VersionRequest::parse(version).err());
-    let etcd = spec.etcd.version.as_deref().and_then(|version| Version::etcd(version).err());
-    for (at, error) in [(at.key("kubernetes"), kubernetes), (at.key("etcd").key("version"), etcd)] {
-        if let Some(ImageError::Version { what, given, why, like }) = error {
-            findings.wrong_with(&at, format!("{given:?} is not a {what}: {why}"), format!("write it as in {like}"));
+    let kubernetes = spec
+        .kubernetes
+        .as_deref()
+        .and_then(|version| VersionRequest::parse(version).err());
+    let etcd = spec
+        .etcd
+        .version
+        .as_deref()
+        .and_then(|version| Version::etcd(version).err());
+    for (at, error) in [
+        (at.key("kubernetes"), kubernetes),
+        (at.key("etcd").key("version"), etcd),
+    ] {
+        if let Some(ImageError::Version {
+            what,
+            given,
+            why,
+            like,
+        }) = error
+        {
+            findings.wrong_with(
+                &at,
+                format!("{given:?} is not a {what}: {why}"),
+                format!("write it as in {like}"),
+            );
         }
     }
     if let Err(why) = KubeadmOverrides::of(spec.kubeadm.as_deref()) {
@@ -157,20 +232,35 @@ fn texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
     }
 }
 
-fn topology(spec: &ClusterSpec, name: Option<&str>, findings: &mut Findings<'_>) -> Option<Topology> {
-    let tell = |all: Vec<TopologyError>| all.iter().for_each(|error| findings.wrong(&error.at, error.to_string()));
+fn topology(
+    spec: &ClusterSpec,
+    name: Option<&str>,
+    findings: &mut Findings<'_>,
+) -> Option<Topology> {
+    let tell = |all: Vec<TopologyError>| {
+        all.iter()
+            .for_each(|error| findings.wrong(&error.at, error.to_string()))
+    };
     let mut topology = Topology::of(spec, name).map_err(tell).ok()?;
 
     if let Err(error) = set_pod_subnet(&mut topology, spec) {
-        findings.wrong(&Path::default().key("cluster").key("kubeadm"), error.to_string());
+        findings.wrong(
+            &Path::default().key("cluster").key("kubeadm"),
+            error.to_string(),
+        );
     }
     Some(topology)
 }
 
 /// Takes the pods' subnet from kubeadm's documents, if it has a range for each node. [`texts`] reports documents that cannot be read.
 fn set_pod_subnet(topology: &mut Topology, spec: &ClusterSpec) -> Result<(), PodSubnetError> {
-    let settings = KubeadmOverrides::of(spec.kubeadm.as_deref()).unwrap_or_default().pod_settings()?;
-    let wanted = Topology { pod_subnet: settings.subnet, ..topology.clone() };
+    let settings = KubeadmOverrides::of(spec.kubeadm.as_deref())
+        .unwrap_or_default()
+        .pod_settings()?;
+    let wanted = Topology {
+        pod_subnet: settings.subnet,
+        ..topology.clone()
+    };
     wanted.pod_ranges(wanted.subnet, &PodRanges::new())?;
 
     *topology = wanted;
@@ -186,10 +276,16 @@ mod tests {
     fn problems(text: &str) -> Vec<String> {
         let (mut sources, mut problems) = (Sources::default(), Vec::new());
         match sources.parse("x.yaml".as_ref(), text) {
-            Ok(tree) => drop(decode::<Workflow>(&tree.read_as(Dialect::Yaml12, text, &mut problems), &mut problems)),
+            Ok(tree) => drop(decode::<Workflow>(
+                &tree.read_as(Dialect::Yaml12, text, &mut problems),
+                &mut problems,
+            )),
             Err(problem) => problems.push(problem),
         }
-        problems.into_iter().map(|p| format!("{} | {}", p.what, p.help.unwrap_or_default())).collect()
+        problems
+            .into_iter()
+            .map(|p| format!("{} | {}", p.what, p.help.unwrap_or_default()))
+            .collect()
     }
 
     #[test]
@@ -210,7 +306,10 @@ mod tests {
         ];
         assert_eq!(found.len(), wanted.len(), "{found:#?}");
         for wanted in wanted {
-            assert!(found.iter().any(|f| f.contains(wanted)), "{wanted}: {found:#?}");
+            assert!(
+                found.iter().any(|f| f.contains(wanted)),
+                "{wanted}: {found:#?}"
+            );
         }
     }
 
@@ -220,9 +319,21 @@ mod tests {
             let aliases = vec![format!("*a{}", n - 1); 9].join(",");
             text + &format!("a{n}: &a{n} [{aliases}]\n")
         });
-        assert!(problems(&bomb)[0].contains("values with aliases and imports"), "{:?}", problems(&bomb));
+        assert!(
+            problems(&bomb)[0].contains("values with aliases and imports"),
+            "{:?}",
+            problems(&bomb)
+        );
         let deep = "[".repeat(100) + &"]".repeat(100);
-        assert!(problems(&deep)[0].contains("depth of lists and maps"), "{:?}", problems(&deep));
-        assert!(problems("a: &a [*a]\n")[0].contains("alias"), "{:?}", problems("a: &a [*a]\n"));
+        assert!(
+            problems(&deep)[0].contains("depth of lists and maps"),
+            "{:?}",
+            problems(&deep)
+        );
+        assert!(
+            problems("a: &a [*a]\n")[0].contains("alias"),
+            "{:?}",
+            problems("a: &a [*a]\n")
+        );
     }
 }

@@ -66,13 +66,22 @@ pub(crate) struct OtherLanguage {
 }
 
 /// Reads a workflow file, and plans each of its cases. `other`: a language that is accepted in addition to joinder's.
-pub(crate) fn plans(path: &Path, request: &Request, other: OtherLanguage) -> Result<Loaded, Problems> {
+pub(crate) fn plans(
+    path: &Path,
+    request: &Request,
+    other: OtherLanguage,
+) -> Result<Loaded, Problems> {
     let text = file::read(path)?;
     plans_of_text(path, &text, request, Some(other))
 }
 
 /// Plans a text as if it were in the file `path`.
-pub(crate) fn plans_of_text(path: &Path, text: &str, request: &Request, other: Option<OtherLanguage>) -> Result<Loaded, Problems> {
+pub(crate) fn plans_of_text(
+    path: &Path,
+    text: &str,
+    request: &Request,
+    other: Option<OtherLanguage>,
+) -> Result<Loaded, Problems> {
     let (mut sources, mut problems) = (Sources::default(), Vec::new());
     let loaded = match sources.parse(path, text) {
         Ok(tree) => {
@@ -82,7 +91,9 @@ pub(crate) fn plans_of_text(path: &Path, text: &str, request: &Request, other: O
             } else {
                 let root = tree.read_as(Dialect::Yaml12, text, &mut problems);
                 let whole = expand::load(path, root, &mut Vec::new(), &mut sources, &mut problems);
-                whole.map(|whole| of_cases(path, whole, request, &sources, &mut problems)).unwrap_or_default()
+                whole
+                    .map(|whole| of_cases(path, whole, request, &sources, &mut problems))
+                    .unwrap_or_default()
             }
         }
         Err(problem) => {
@@ -91,7 +102,11 @@ pub(crate) fn plans_of_text(path: &Path, text: &str, request: &Request, other: O
         }
     };
     loaded.plans.iter().for_each(remember_secrets);
-    if problems.is_empty() { Ok(loaded) } else { Err(Problems::new(sources, problems, loaded.partial)) }
+    if problems.is_empty() {
+        Ok(loaded)
+    } else {
+        Err(Problems::new(sources, problems, loaded.partial))
+    }
 }
 
 /// What a plan names as secret is masked everywhere, also where the name is missing.
@@ -104,17 +119,34 @@ fn remember_secrets(plan: &Plan) {
     }
 }
 
-fn of_cases(path: &Path, mut whole: Complete, request: &Request, sources: &Sources, problems: &mut Vec<Problem>) -> Loaded {
+fn of_cases(
+    path: &Path,
+    mut whole: Complete,
+    request: &Request,
+    sources: &Sources,
+    problems: &mut Vec<Problem>,
+) -> Loaded {
     let matrix = take(&mut whole.root, "matrix");
     let matrix = matrix.as_ref();
-    let axis_names = matrix.into_iter().flat_map(Node::entries).map(|entry| entry.key.clone());
+    let axis_names = matrix
+        .into_iter()
+        .flat_map(Node::entries)
+        .map(|entry| entry.key.clone());
     let vars: BTreeSet<String> = whole.vars.keys().cloned().chain(axis_names).collect();
     // a var that this file lacks may belong to another file of the run
     let set: BTreeMap<String, Raw> = request
         .vars
         .iter()
         .filter(|(name, _)| vars.contains(name))
-        .map(|(name, text)| (name.clone(), Raw { text: text.clone(), place: None }))
+        .map(|(name, text)| {
+            (
+                name.clone(),
+                Raw {
+                    text: text.clone(),
+                    place: None,
+                },
+            )
+        })
         .collect();
     let axes = expand::axes(matrix, &set, problems);
     let combinations = expand::combinations(&axes, matrix, problems);
@@ -124,7 +156,11 @@ fn of_cases(path: &Path, mut whole: Complete, request: &Request, sources: &Sourc
     let mut axes: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let (mut cases, mut partial) = (0, false);
     // with `--case`, it is only known afterwards how many are planned
-    let planned = if request.cases.is_empty() { combinations.len() } else { 1 };
+    let planned = if request.cases.is_empty() {
+        combinations.len()
+    } else {
+        1
+    };
     if let Err(problem) = size.check(combinations.len(), planned) {
         problems.push(problem);
         return Loaded::default();
@@ -138,9 +174,23 @@ fn of_cases(path: &Path, mut whole: Complete, request: &Request, sources: &Sourc
         raw.extend(combination.iter().cloned());
         raw.extend(set.clone());
         let mut own = Vec::new();
-        let values = expand::resolve(&raw, &whole.env, &request.env, (request.labels.clone(), Unknown::Everywhere), sources, &mut own);
-        let choice: Vec<(String, String)> =
-            combination.iter().map(|(name, _)| (name.clone(), values.vars.get(name).cloned().unwrap_or_default())).collect();
+        let values = expand::resolve(
+            &raw,
+            &whole.env,
+            &request.env,
+            (request.labels.clone(), Unknown::Everywhere),
+            sources,
+            &mut own,
+        );
+        let choice: Vec<(String, String)> = combination
+            .iter()
+            .map(|(name, _)| {
+                (
+                    name.clone(),
+                    values.vars.get(name).cloned().unwrap_or_default(),
+                )
+            })
+            .collect();
         for (name, value) in &choice {
             axes.entry(name.clone()).or_default().insert(value.clone());
         }
@@ -155,8 +205,17 @@ fn of_cases(path: &Path, mut whole: Complete, request: &Request, sources: &Sourc
             break;
         }
         let root = expand::written_out(&whole, &values, sources, &mut own);
-        let env = whole.env.keys().filter_map(|name| Some((name.clone(), values.env.get(name)?.clone()))).collect();
-        let given = Given { file: path, choice: &choice, name: request.name.as_deref(), env };
+        let env = whole
+            .env
+            .keys()
+            .filter_map(|name| Some((name.clone(), values.env.get(name)?.clone())))
+            .collect();
+        let given = Given {
+            file: path,
+            choice: &choice,
+            name: request.name.as_deref(),
+            env,
+        };
         let (plan, unchecked) = case::plan(&root, whole.whole && own.is_empty(), given, &mut own);
         partial |= unchecked;
         found.apply(own, &Choice::of(&choice));
@@ -165,9 +224,17 @@ fn of_cases(path: &Path, mut whole: Complete, request: &Request, sources: &Sourc
     problems.extend(found.reported(cases));
     if problems.is_empty() && partial {
         // whatever left something out should have reported why; an incomplete plan must never look valid
-        problems.push(Problem::of(format!("{} could not be planned, but no error was reported; please report this bug", path.display())));
+        problems.push(Problem::of(format!(
+            "{} could not be planned, but no error was reported; please report this bug",
+            path.display()
+        )));
     }
-    Loaded { plans, vars, partial, axes }
+    Loaded {
+        plans,
+        vars,
+        partial,
+        axes,
+    }
 }
 
 /// What one case costs.
@@ -189,7 +256,9 @@ impl CaseSize {
         Self {
             place: file.root.place,
             tasks: count_tasks(&file.root),
-            var_bytes: vars.map(|(name, raw)| name.len() + raw.text.len() + Self::BYTES_PER_VALUE).sum(),
+            var_bytes: vars
+                .map(|(name, raw)| name.len() + raw.text.len() + Self::BYTES_PER_VALUE)
+                .sum(),
             plan_bytes: amount.bytes + amount.values * Self::BYTES_PER_VALUE,
         }
     }
@@ -197,15 +266,25 @@ impl CaseSize {
     fn check(&self, evaluated: usize, planned: usize) -> Result<(), Problem> {
         let checked = PLANNED_TASKS
             .check(planned * self.tasks, self.place)
-            .and_then(|()| PLANNED_SIZE.check((planned * self.plan_bytes).max(evaluated * self.var_bytes), self.place));
+            .and_then(|()| {
+                PLANNED_SIZE.check(
+                    (planned * self.plan_bytes).max(evaluated * self.var_bytes),
+                    self.place,
+                )
+            });
         checked.map_err(|problem| problem.help("split the file, or select fewer cases with --var"))
     }
 }
 
 /// The tasks of a file or a group, with those in its groups.
 fn count_tasks(parent: &Node) -> usize {
-    let Some(Value::List(tasks)) = parent.get("tasks").map(|node| &node.value) else { return 0 };
-    tasks.iter().map(|task| 1 + task.get("group").map_or(0, count_tasks)).sum()
+    let Some(Value::List(tasks)) = parent.get("tasks").map(|node| &node.value) else {
+        return 0;
+    };
+    tasks
+        .iter()
+        .map(|task| 1 + task.get("group").map_or(0, count_tasks))
+        .sum()
 }
 
 /// Problems of all cases, each once.
@@ -226,7 +305,10 @@ impl Found {
     fn reported(self, cases: usize) -> impl Iterator<Item = Problem> {
         self.0.into_iter().map(move |(mut problem, count, first)| {
             if count < cases {
-                problem.what = format!("{} (in {count} of {cases} cases, first in {first})", problem.what);
+                problem.what = format!(
+                    "{} (in {count} of {cases} cases, first in {first})",
+                    problem.what
+                );
             }
             problem
         })
@@ -234,7 +316,9 @@ impl Found {
 }
 
 fn take(root: &mut Node, key: &str) -> Option<Node> {
-    let Value::Map(entries) = &mut root.value else { return None };
+    let Value::Map(entries) = &mut root.value else {
+        return None;
+    };
     let at = entries.iter().position(|entry| entry.key == key)?;
     Some(entries.remove(at).node)
 }

@@ -73,12 +73,18 @@ impl Task {
 
     /// Do its expectations allow this many failed joins? `failed_joins` is `None` if the step has failed in another way.
     pub(crate) fn may_fail(&self, failed_joins: Option<usize>) -> bool {
-        failed_joins.zip(self.expect.joins.as_ref()).is_some_and(|(failed, joins)| joins.allow(failed))
+        failed_joins
+            .zip(self.expect.joins.as_ref())
+            .is_some_and(|(failed, joins)| joins.allow(failed))
     }
 
     /// The tasks of its group.
     pub fn tasks(&self) -> &[Self] {
-        if let Step::Group(group) = &self.step { &group.tasks } else { &[] }
+        if let Step::Group(group) = &self.step {
+            &group.tasks
+        } else {
+            &[]
+        }
     }
 }
 

@@ -67,7 +67,9 @@ pub struct Plan {
 impl Plan {
     /// Does any task create nodes?
     pub fn makes_nodes(&self) -> bool {
-        self.tasks.iter().any(|task| matches!(task.step, Step::Create(_) | Step::Init(_) | Step::Capi(_)))
+        self.tasks
+            .iter()
+            .any(|task| matches!(task.step, Step::Create(_) | Step::Init(_) | Step::Capi(_)))
     }
 
     /// What the invariants need to know about the case.
@@ -78,7 +80,9 @@ impl Plan {
             max_learners: self.topology.max_learners(),
             has_load: !self.load.off,
             has_external_etcd: kubeadm.cluster_setting("/etcd/external").is_some(),
-            adds_learners: kubeadm.cluster_setting("/featureGates/EtcdLearnerMode").is_none_or(|on| *on != false),
+            adds_learners: kubeadm
+                .cluster_setting("/featureGates/EtcdLearnerMode")
+                .is_none_or(|on| *on != false),
         }
     }
 
@@ -99,21 +103,29 @@ impl Plan {
         if let Some(etcd) = etcd.filter(|_| !self.topology.is_etcd_alone()) {
             policy.runs_etcd(etcd)?;
         }
-        let runs = |task: &Task| task.when.as_ref().is_none_or(|when| when.unmet(Some(kubernetes), etcd).is_none());
+        let runs = |task: &Task| {
+            task.when
+                .as_ref()
+                .is_none_or(|when| when.unmet(Some(kubernetes), etcd).is_none())
+        };
         let staged = |task: &&Task| match &task.step {
             Step::Join(join) => join.order == Order::Staged,
             Step::Scale(scale) => scale.order == Order::Staged,
             _ => false,
         };
         match self.all_tasks().filter(staged).find(|task| runs(task)) {
-            Some(task) => policy.stages().map_err(|why| format!("task {:?}: {why}", task.name)),
+            Some(task) => policy
+                .stages()
+                .map_err(|why| format!("task {:?}: {why}", task.name)),
             None => Ok(()),
         }
     }
 
     /// All tasks, those of a group after it.
     pub fn all_tasks(&self) -> impl Iterator<Item = &Task> {
-        self.tasks.iter().flat_map(|task| std::iter::once(task).chain(task.tasks()))
+        self.tasks
+            .iter()
+            .flat_map(|task| std::iter::once(task).chain(task.tasks()))
     }
 
     /// The tasks for events, those of a group after it.
@@ -124,7 +136,12 @@ impl Plan {
             name: task.name.clone(),
             what: match (&task.step, &self.language) {
                 // kinder's logs have the whole command in their headers
-                (Step::Cmd(cmd), Language::V1 { .. }) => [&cmd.program].into_iter().chain(&cmd.args).cloned().collect::<Vec<_>>().join(" "),
+                (Step::Cmd(cmd), Language::V1 { .. }) => [&cmd.program]
+                    .into_iter()
+                    .chain(&cmd.args)
+                    .cloned()
+                    .collect::<Vec<_>>()
+                    .join(" "),
                 (step, _) => step.describe(),
             },
             description: task.description.clone(),
@@ -132,8 +149,13 @@ impl Plan {
             force: task.force,
         };
         let with_group = |task: &Task| {
-            let inner = task.tasks().iter().map(|inner| about(inner, Some(task.index)));
-            std::iter::once(about(task, None)).chain(inner).collect::<Vec<_>>()
+            let inner = task
+                .tasks()
+                .iter()
+                .map(|inner| about(inner, Some(task.index)));
+            std::iter::once(about(task, None))
+                .chain(inner)
+                .collect::<Vec<_>>()
         };
         self.tasks.iter().flat_map(with_group).collect()
     }

@@ -39,24 +39,45 @@ impl Management {
             return Ok(Self(existing.clone()));
         }
         let began = Stamp::now();
-        let images = world.images.management.clone().ok_or_else(|| StepError::Failed("there is no image with Cluster API".into()))?;
-        let file = world.kubeconfig.as_ref().map(|file| file.with_file_name("management.kubeconfig"));
+        let images = world
+            .images
+            .management
+            .clone()
+            .ok_or_else(|| StepError::Failed("there is no image with Cluster API".into()))?;
+        let file = world
+            .kubeconfig
+            .as_ref()
+            .map(|file| file.with_file_name("management.kubeconfig"));
         // not a part of the cluster that is tested, so nothing is reported about it
         let events = Bus::new();
         let cluster = {
             let usual = world.creation(&world.topology, stop);
-            let creation =
-                Creation { images: &images, overrides: &Overrides::default(), kubeconfig: file.as_deref(), events: &events, ..usual };
+            let creation = Creation {
+                images: &images,
+                overrides: &Overrides::default(),
+                kubeconfig: file.as_deref(),
+                events: &events,
+                ..usual
+            };
             Arc::new(world.cluster()?.neighbour(&creation, ROLE).await?)
         };
         let this = Self(cluster.clone());
         this.init(events, stop).await?;
-        this.node().run_quietly(&["bash", &format!("{CLUSTER_API_HOME}/start")], START).await.map_err(NodeError::from)?;
+        this.node()
+            .run_quietly(&["bash", &format!("{CLUSTER_API_HOME}/start")], START)
+            .await
+            .map_err(NodeError::from)?;
         let took = human(Stamp::now().since(began));
-        world.events.note(format!("Cluster API {version} is ready after {took}, in {}", this.node().name));
+        world.events.note(format!(
+            "Cluster API {version} is ready after {took}, in {}",
+            this.node().name
+        ));
         if let Some(file) = &file {
             cluster.keep_kubeconfig(&world.run, file).await?;
-            world.events.note(format!("its objects: kubectl --kubeconfig {} get cluster-api", file.display()));
+            world.events.note(format!(
+                "its objects: kubectl --kubeconfig {} get cluster-api",
+                file.display()
+            ));
         }
         world.management = Some(cluster);
         Ok(this)
@@ -65,7 +86,10 @@ impl Management {
     /// `kubeadm init`, without add-ons.
     async fn init(&self, events: Bus, stop: &Stop) -> Result<()> {
         let (cluster, node) = (&self.0, self.node());
-        let config = |why| KubeadmError::Config { node: node.name.clone(), why };
+        let config = |why| KubeadmError::Config {
+            node: node.name.clone(),
+            why,
+        };
         let shared = Shared {
             kubernetes: cluster.kubernetes.clone(),
             etcd_tag: cluster.etcd_tag.clone(),
@@ -79,8 +103,15 @@ impl Management {
         };
         let policy = Policy::of(&cluster.kubernetes).map_err(config)?;
         let document = config::init(&shared, &policy, &node.name, node.address).map_err(config)?;
-        let kubeadm = Kubeadm { events, redact: cluster.redactor(), stop: stop.clone(), level: 1 };
-        Ok(kubeadm.run(node, "init", &document, &["--skip-phases=addon"]).await?)
+        let kubeadm = Kubeadm {
+            events,
+            redact: cluster.redactor(),
+            stop: stop.clone(),
+            level: 1,
+        };
+        Ok(kubeadm
+            .run(node, "init", &document, &["--skip-phases=addon"])
+            .await?)
     }
 
     fn node(&self) -> &Arc<Node> {
@@ -90,13 +121,29 @@ impl Management {
     /// Runs kubectl as the administrator; returns its output.
     pub(super) async fn kubectl(&self, args: &[&str]) -> Result<String> {
         let argv = [&["kubectl", "--kubeconfig", path::ADMIN_CONF], args].concat();
-        Ok(self.node().said(&argv, "", CALL).await.map_err(NodeError::from)?)
+        Ok(self
+            .node()
+            .said(&argv, "", CALL)
+            .await
+            .map_err(NodeError::from)?)
     }
 
     /// A Machine's bootstrap data.
     pub(super) async fn secret(&self, name: &str) -> Result<String> {
-        let said = self.kubectl(&["get", "secret", name, "-o", "jsonpath={.data.format} {.data.value}"]).await?;
-        let decoded = |text: &str| STANDARD.decode(text.trim()).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+        let said = self
+            .kubectl(&[
+                "get",
+                "secret",
+                name,
+                "-o",
+                "jsonpath={.data.format} {.data.value}",
+            ])
+            .await?;
+        let decoded = |text: &str| {
+            STANDARD
+                .decode(text.trim())
+                .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+        };
         let (format, value) = said.split_once(' ').unwrap_or_default();
         match (decoded(format), decoded(value)) {
             (Ok(format), Ok(value)) if format == "cloud-config" => Ok(value),
@@ -110,34 +157,63 @@ impl Management {
     /// Creates or changes objects.
     pub(super) async fn apply(&self, objects: &Value) -> Result<()> {
         let script = r#"printf %s "$1" | kubectl --kubeconfig "$2" apply --server-side --force-conflicts -f -"#;
-        let applied = self.node().script(script, &[&objects.to_string(), path::ADMIN_CONF], CALL).await;
+        let applied = self
+            .node()
+            .script(script, &[&objects.to_string(), path::ADMIN_CONF], CALL)
+            .await;
         applied.map(drop).map_err(|e| NodeError::from(e).into())
     }
 
     /// Changes an object of joinder's own kinds.
     pub(super) async fn patch(&self, kind: &str, name: &str, patch: &Value) -> Result<()> {
         let patched = patch.to_string();
-        let status: &[&str] = if patch.get("status").is_some() { &["--subresource=status"] } else { &[] };
-        self.kubectl(&[&["patch", kind, name, "--type=merge", "-p", &patched], status].concat()).await.map(drop)
+        let status: &[&str] = if patch.get("status").is_some() {
+            &["--subresource=status"]
+        } else {
+            &[]
+        };
+        self.kubectl(
+            &[
+                &["patch", kind, name, "--type=merge", "-p", &patched],
+                status,
+            ]
+            .concat(),
+        )
+        .await
+        .map(drop)
     }
 
     /// The replicas of the `KubeadmControlPlane`, if there is one.
     pub(super) async fn replicas(&self) -> Option<u8> {
-        let all = self.list(&format!("{CONTROL_PLANE}/kubeadmcontrolplanes")).await.ok()?;
+        let all = self
+            .list(&format!("{CONTROL_PLANE}/kubeadmcontrolplanes"))
+            .await
+            .ok()?;
         u8::try_from(all.first()?["spec"]["replicas"].as_u64()?).ok()
     }
 
     /// Creates Machines until there are `replicas`. The Cluster is paused until the next `apply`, so that no controller sees a part of them.
     pub(super) async fn add_machines(&self, cluster: &str, replicas: u8) -> Result<()> {
-        self.patch("cluster", cluster, &json!({"spec": {"paused": true}})).await?;
+        self.patch("cluster", cluster, &json!({"spec": {"paused": true}}))
+            .await?;
         let failed = StepError::Failed;
-        let control_planes = self.list(&format!("{CONTROL_PLANE}/kubeadmcontrolplanes")).await.map_err(failed)?;
-        let machines = self.list(&format!("{CORE}/machines")).await.map_err(failed)?;
-        let (Some(control_plane), Some(machine)) = (control_planes.first(), machines.first()) else {
+        let control_planes = self
+            .list(&format!("{CONTROL_PLANE}/kubeadmcontrolplanes"))
+            .await
+            .map_err(failed)?;
+        let machines = self
+            .list(&format!("{CORE}/machines"))
+            .await
+            .map_err(failed)?;
+        let (Some(control_plane), Some(machine)) = (control_planes.first(), machines.first())
+        else {
             return Err(StepError::Failed("there is no Machine yet".into()));
         };
-        let names: Vec<String> = (machines.len()..usize::from(replicas)).map(|n| format!("{cluster}-parallel-{}", n + 1)).collect();
-        self.apply(&more_machines(control_plane, machine, &names)).await
+        let names: Vec<String> = (machines.len()..usize::from(replicas))
+            .map(|n| format!("{cluster}-parallel-{}", n + 1))
+            .collect();
+        self.apply(&more_machines(control_plane, machine, &names))
+            .await
     }
 
     /// Checks that the managers run.
@@ -147,7 +223,11 @@ impl Management {
         done"#;
         let [core, bootstrap, control_plane] = CLUSTER_API_MANAGERS.map(|(name, _)| name);
         self.node()
-            .script(script, &[CLUSTER_API_HOME, core, bootstrap, control_plane], CALL)
+            .script(
+                script,
+                &[CLUSTER_API_HOME, core, bootstrap, control_plane],
+                CALL,
+            )
             .await
             .map(drop)
             .map_err(|e| NodeError::from(e).into())
@@ -162,18 +242,28 @@ impl Management {
 
     /// Saves the managers' logs in the artifacts.
     pub(super) async fn keep_logs(&self, world: &World) {
-        let Some(dir) = world.artifacts().map(|dir| dir.join("cluster-api")) else { return };
+        let Some(dir) = world.artifacts().map(|dir| dir.join("cluster-api")) else {
+            return;
+        };
         let redact = self.0.redactor();
         for (manager, _) in CLUSTER_API_MANAGERS {
-            let kept = match self.node().read(&format!("{CLUSTER_API_HOME}/log/{manager}.log")).await {
-                Ok(log) => {
-                    write_atomic(&dir.join(format!("{manager}.log")), redact.apply(&String::from_utf8_lossy(&log)).as_bytes(), 0o644)
-                        .map_err(|e| e.to_string())
-                }
+            let kept = match self
+                .node()
+                .read(&format!("{CLUSTER_API_HOME}/log/{manager}.log"))
+                .await
+            {
+                Ok(log) => write_atomic(
+                    &dir.join(format!("{manager}.log")),
+                    redact.apply(&String::from_utf8_lossy(&log)).as_bytes(),
+                    0o644,
+                )
+                .map_err(|e| e.to_string()),
                 Err(e) => Err(e.to_string()),
             };
             if let Err(why) = kept {
-                world.events.warn(format!("the log of Cluster API's manager {manager} was not saved: {why}"));
+                world.events.warn(format!(
+                    "the log of Cluster API's manager {manager} was not saved: {why}"
+                ));
             }
         }
     }

@@ -30,8 +30,14 @@ pub(super) struct Wanted {
 pub(super) fn of(world: &World, cluster: &Cluster, wanted: &Wanted, stop: &Stop) -> Result<Value> {
     let documents = init_documents(world, cluster, cluster.first(), stop)?;
     let kubeadm = kubeadm(&documents).map_err(StepError::Failed)?;
-    let (name, metadata) = (&cluster.name, json!({"name": cluster.name, "namespace": "default"}));
-    let (host, port) = cluster.endpoint.rsplit_once(':').unwrap_or((&cluster.endpoint, "6443"));
+    let (name, metadata) = (
+        &cluster.name,
+        json!({"name": cluster.name, "namespace": "default"}),
+    );
+    let (host, port) = cluster
+        .endpoint
+        .rsplit_once(':')
+        .unwrap_or((&cluster.endpoint, "6443"));
     let reference = |group: &str, kind: &str| json!({"apiGroup": group.split('/').next(), "kind": kind, "name": name});
     let object = |group: &str, kind: &str, spec: Value| json!({"apiVersion": group, "kind": kind, "metadata": metadata, "spec": spec});
     let PodSubnet { pods, services, .. } = world.topology.pod_subnet;
@@ -51,7 +57,11 @@ pub(super) fn of(world: &World, cluster: &Cluster, wanted: &Wanted, stop: &Stop)
             "JoinderCluster",
             json!({"controlPlaneEndpoint": {"host": host, "port": port.parse::<u16>().unwrap_or(6443)}}),
         ),
-        object(INFRASTRUCTURE, "JoinderMachineTemplate", json!({"template": {"spec": {}}})),
+        object(
+            INFRASTRUCTURE,
+            "JoinderMachineTemplate",
+            json!({"template": {"spec": {}}}),
+        ),
         object(CONTROL_PLANE, "KubeadmControlPlane", control_plane),
         object(
             CORE,
@@ -79,10 +89,18 @@ pub(super) fn of(world: &World, cluster: &Cluster, wanted: &Wanted, stop: &Stop)
 /// More Machines with these names and all that belongs to them, as the `KubeadmControlPlane` writes them. `machine`: one that it has written.
 pub(super) fn more_machines(control_plane: &Value, machine: &Value, names: &[String]) -> Value {
     let without = |from: &Value, keys: &[&str]| {
-        let all = from.as_object().into_iter().flatten().filter(|(key, _)| !keys.contains(&key.as_str()));
-        all.map(|(key, value)| (key.clone(), value.clone())).collect::<Value>()
+        let all = from
+            .as_object()
+            .into_iter()
+            .flatten()
+            .filter(|(key, _)| !keys.contains(&key.as_str()));
+        all.map(|(key, value)| (key.clone(), value.clone()))
+            .collect::<Value>()
     };
-    let mut config = without(&control_plane["spec"]["kubeadmConfigSpec"], &["initConfiguration"]);
+    let mut config = without(
+        &control_plane["spec"]["kubeadmConfigSpec"],
+        &["initConfiguration"],
+    );
     config["joinConfiguration"]["controlPlane"] = json!({});
     let items = names.iter().flat_map(|name| {
         let metadata = json!({"name": name, "namespace": "default", "labels": machine["metadata"]["labels"]});
@@ -109,18 +127,45 @@ pub(super) fn provisioned() -> Value {
 
 /// A `KubeadmConfigSpec` with what these documents for `kubeadm init` say.
 fn kubeadm(documents: &str) -> Result<Value, String> {
-    let parsed: Result<Vec<Value>, _> = documents.split("---\n").map(serde_saphyr::from_str).collect();
+    let parsed: Result<Vec<Value>, _> = documents
+        .split("---\n")
+        .map(serde_saphyr::from_str)
+        .collect();
     let (ours, more): (Vec<Value>, Vec<Value>) = parsed
         .map_err(|e| e.to_string())?
         .into_iter()
-        .partition(|document| ["ClusterConfiguration", "InitConfiguration"].map(Some).contains(&document["kind"].as_str()));
-    let document = |kind: &str| ours.iter().find(|document| document["kind"] == kind).cloned().unwrap_or_default();
-    let (cluster, init) = (document("ClusterConfiguration"), document("InitConfiguration"));
-    if cluster["apiVersion"].as_str().is_none_or(|version| version.ends_with("v1beta3")) {
+        .partition(|document| {
+            ["ClusterConfiguration", "InitConfiguration"]
+                .map(Some)
+                .contains(&document["kind"].as_str())
+        });
+    let document = |kind: &str| {
+        ours.iter()
+            .find(|document| document["kind"] == kind)
+            .cloned()
+            .unwrap_or_default()
+    };
+    let (cluster, init) = (
+        document("ClusterConfiguration"),
+        document("InitConfiguration"),
+    );
+    if cluster["apiVersion"]
+        .as_str()
+        .is_none_or(|version| version.ends_with("v1beta3"))
+    {
         return Err("`capi` needs Kubernetes 1.31 or newer".into());
     }
-    let parts = ["apiServer", "controllerManager", "scheduler", "etcd", "featureGates"];
-    let cluster: Value = parts.into_iter().filter_map(|part| Some((part.to_owned(), cluster.get(part)?.clone()))).collect();
+    let parts = [
+        "apiServer",
+        "controllerManager",
+        "scheduler",
+        "etcd",
+        "featureGates",
+    ];
+    let cluster: Value = parts
+        .into_iter()
+        .filter_map(|part| Some((part.to_owned(), cluster.get(part)?.clone())))
+        .collect();
     let registration = json!({"nodeRegistration": {
         "criSocket": init["nodeRegistration"]["criSocket"],
         "ignorePreflightErrors": init["nodeRegistration"]["ignorePreflightErrors"],
@@ -165,20 +210,42 @@ failSwapOn: false
 
     #[test]
     fn added_machines_are_like_the_first_one_but_for_what_is_its_own() {
-        let control_plane = json!({"spec": {"kubeadmConfigSpec": kubeadm(DOCUMENTS).expect("made")}});
+        let control_plane =
+            json!({"spec": {"kubeadmConfigSpec": kubeadm(DOCUMENTS).expect("made")}});
         let machine = json!({
             "metadata": {"name": "one-x", "uid": "1", "labels": {"cluster.x-k8s.io/control-plane": ""}, "ownerReferences": [{"uid": "0"}]},
             "spec": {"version": "v1.36.3", "providerID": "joinder:///cp1", "infrastructureRef": {"kind": "JoinderMachine", "name": "one-x"}},
         });
         let all = more_machines(&control_plane, &machine, &["two".into(), "three".into()]);
         let items = all["items"].as_array().expect("a list");
-        let kinds: Vec<&str> = items.iter().filter_map(|item| item["kind"].as_str()).collect();
-        assert_eq!(kinds, ["JoinderMachine", "KubeadmConfig", "Machine"].repeat(2));
+        let kinds: Vec<&str> = items
+            .iter()
+            .filter_map(|item| item["kind"].as_str())
+            .collect();
+        assert_eq!(
+            kinds,
+            ["JoinderMachine", "KubeadmConfig", "Machine"].repeat(2)
+        );
         let (config, copy) = (&items[4], &items[5]);
         assert_eq!(config["spec"]["initConfiguration"], Value::Null);
-        assert_eq!(config["spec"]["joinConfiguration"]["controlPlane"], json!({}));
-        assert_eq!(copy["spec"]["infrastructureRef"], json!({"kind": "JoinderMachine", "name": "three"}));
-        assert_eq!((&copy["spec"]["providerID"], &copy["spec"]["version"]), (&Value::Null, &json!("v1.36.3")));
-        assert_eq!((&copy["metadata"]["uid"], &copy["metadata"]["ownerReferences"]), (&Value::Null, &json!([{"uid": "0"}])));
+        assert_eq!(
+            config["spec"]["joinConfiguration"]["controlPlane"],
+            json!({})
+        );
+        assert_eq!(
+            copy["spec"]["infrastructureRef"],
+            json!({"kind": "JoinderMachine", "name": "three"})
+        );
+        assert_eq!(
+            (&copy["spec"]["providerID"], &copy["spec"]["version"]),
+            (&Value::Null, &json!("v1.36.3"))
+        );
+        assert_eq!(
+            (
+                &copy["metadata"]["uid"],
+                &copy["metadata"]["ownerReferences"]
+            ),
+            (&Value::Null, &json!([{"uid": "0"}]))
+        );
     }
 }

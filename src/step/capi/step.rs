@@ -68,13 +68,29 @@ impl Capi {
     }
 
     fn check_version(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        let running = cluster.managers.get_or_insert_with(|| self.version().to_owned());
-        if self.version.as_ref().is_some_and(|version| version != running) {
-            findings.wrong_with(at, format!("the managers of this run are {running}"), "use another version in a run of its own");
+        let running = cluster
+            .managers
+            .get_or_insert_with(|| self.version().to_owned());
+        if self
+            .version
+            .as_ref()
+            .is_some_and(|version| version != running)
+        {
+            findings.wrong_with(
+                at,
+                format!("the managers of this run are {running}"),
+                "use another version in a run of its own",
+            );
         }
-        if self.version() != "dev" && Version::parse(self.version().trim_start_matches('v')).is_err() {
+        if self.version() != "dev"
+            && Version::parse(self.version().trim_start_matches('v')).is_err()
+        {
             let what = format!("{:?} is not a version of Cluster API", self.version());
-            findings.wrong_with(at, what, format!("write it as in {CLUSTER_API}, or `dev` for a build from a folder"));
+            findings.wrong_with(
+                at,
+                what,
+                format!("write it as in {CLUSTER_API}, or `dev` for a build from a folder"),
+            );
         }
     }
 }
@@ -84,18 +100,45 @@ impl RunStep for Capi {
 
     fn describe(&self) -> String {
         let mut parts = Vec::new();
-        let parallel = if self.parallel { ", with Machines that joinder creates at the same time" } else { "" };
-        parts.extend(self.replicas.map(|replicas| format!("scale to {replicas}{parallel}")));
-        parts.extend(self.rollout.then(|| format!("replace all Machines, maxSurge {}", self.max_surge.unwrap_or(1))));
-        parts.extend(self.remediate_after.map(|time| format!("replace Machines that are not Ready for {time}")));
+        let parallel = if self.parallel {
+            ", with Machines that joinder creates at the same time"
+        } else {
+            ""
+        };
+        parts.extend(
+            self.replicas
+                .map(|replicas| format!("scale to {replicas}{parallel}")),
+        );
+        parts.extend(self.rollout.then(|| {
+            format!(
+                "replace all Machines, maxSurge {}",
+                self.max_surge.unwrap_or(1)
+            )
+        }));
+        parts.extend(
+            self.remediate_after
+                .map(|time| format!("replace Machines that are not Ready for {time}")),
+        );
         parts.extend(self.delete.then(|| "delete the Cluster".to_owned()));
-        let what = if parts.is_empty() { "wait until all Machines are available".to_owned() } else { parts.join(", ") };
-        let version = self.version.as_ref().map(|version| format!(" {version}")).unwrap_or_default();
+        let what = if parts.is_empty() {
+            "wait until all Machines are available".to_owned()
+        } else {
+            parts.join(", ")
+        };
+        let version = self
+            .version
+            .as_ref()
+            .map(|version| format!(" {version}"))
+            .unwrap_or_default();
         format!("Cluster API{version}: {what}")
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints { calls: &[MemberAdd, MemberList, MemberPromote, Status], phases: true, ..FaultPoints::default() })
+        Some(FaultPoints {
+            calls: &[MemberAdd, MemberList, MemberPromote, Status],
+            phases: true,
+            ..FaultPoints::default()
+        })
     }
 
     fn least_time(&self, _: &Shape) -> Duration {
@@ -104,59 +147,120 @@ impl RunStep for Capi {
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         if cluster.topology.is_etcd_alone() {
-            findings.wrong(at, "`capi` needs Kubernetes, but this cluster has only etcd");
+            findings.wrong(
+                at,
+                "`capi` needs Kubernetes, but this cluster has only etcd",
+            );
             return;
         }
         if !cluster.topology.load_balancer {
-            findings.wrong_with(at, "Cluster API needs an address that no control plane owns", "set `loadBalancer: true` in `cluster`");
+            findings.wrong_with(
+                at,
+                "Cluster API needs an address that no control plane owns",
+                "set `loadBalancer: true` in `cluster`",
+            );
         }
         if cluster.initialized && !cluster.managed {
-            findings.wrong_with(at, "the cluster is initialized already", "remove `init`: Cluster API does it");
+            findings.wrong_with(
+                at,
+                "the cluster is initialized already",
+                "remove `init`: Cluster API does it",
+            );
         }
         if self.parallel && (!cluster.managed || self.replicas.is_none()) {
-            let help = "let an earlier task with `capi` create the first Machine, and set `replicas` here";
-            findings.wrong_with(&at.key("parallel"), "joinder can only add Machines to one that Cluster API has created", help);
+            let help =
+                "let an earlier task with `capi` create the first Machine, and set `replicas` here";
+            findings.wrong_with(
+                &at.key("parallel"),
+                "joinder can only add Machines to one that Cluster API has created",
+                help,
+            );
         }
         if self.max_surge.is_some_and(|surge| surge > 1) {
-            findings.wrong(&at.key("maxSurge"), "KubeadmControlPlane only accepts 0 and 1");
+            findings.wrong(
+                &at.key("maxSurge"),
+                "KubeadmControlPlane only accepts 0 and 1",
+            );
         }
         self.check_version(&at.key("version"), cluster, findings);
         if self.delete {
             if !cluster.managed {
-                findings.wrong_with(&at.key("delete"), "there is no Cluster object at this point", "remove this task");
+                findings.wrong_with(
+                    &at.key("delete"),
+                    "there is no Cluster object at this point",
+                    "remove this task",
+                );
             }
-            let others = [("replicas", self.replicas.is_some()), ("rollout", self.rollout), ("parallel", self.parallel)];
+            let others = [
+                ("replicas", self.replicas.is_some()),
+                ("rollout", self.rollout),
+                ("parallel", self.parallel),
+            ];
             for (key, _) in others.into_iter().filter(|(_, set)| *set) {
-                findings.wrong(&at.key(key), format!("`{key}` cannot be combined with `delete`"));
+                findings.wrong(
+                    &at.key(key),
+                    format!("`{key}` cannot be combined with `delete`"),
+                );
             }
             return cluster.delete();
         }
         (cluster.created, cluster.initialized, cluster.managed) = (true, true, true);
         if cluster.topology.count(Role::Worker) > 0 {
-            findings.wrong_with(at, "joinder cannot create workers for Cluster API", "remove `workers` from `cluster`");
+            findings.wrong_with(
+                at,
+                "joinder cannot create workers for Cluster API",
+                "remove `workers` from `cluster`",
+            );
         }
         let all = cluster.topology.count(Role::ControlPlane);
         let mut machines: Vec<_> = cluster.joined.iter().copied().collect();
         let count = u8::try_from(machines.len()).unwrap_or(u8::MAX);
-        let wanted = self.replicas.unwrap_or(if count == 0 { all } else { count });
+        let wanted = self
+            .replicas
+            .unwrap_or(if count == 0 { all } else { count });
         if wanted.is_multiple_of(2) {
-            let what = format!("KubeadmControlPlane refuses {wanted} replicas: with etcd in the control planes, their number must be odd");
-            findings.wrong_with(&at.key("replicas"), what, "set `replicas` here, or `controlPlanes` in `cluster`");
+            let what = format!(
+                "KubeadmControlPlane refuses {wanted} replicas: with etcd in the control planes, their number must be odd"
+            );
+            findings.wrong_with(
+                &at.key("replicas"),
+                what,
+                "set `replicas` here, or `controlPlanes` in `cluster`",
+            );
         }
         if self.max_surge == Some(0) && wanted < 3 {
-            findings.wrong(&at.key("maxSurge"), "KubeadmControlPlane only accepts 0 with three or more replicas");
+            findings.wrong(
+                &at.key("maxSurge"),
+                "KubeadmControlPlane only accepts 0 with three or more replicas",
+            );
         }
         // a rollout replaces all, and the oldest leave first
-        let (new, oldest) = if self.rollout { (wanted, count) } else { (wanted.saturating_sub(count), count.saturating_sub(wanted)) };
+        let (new, oldest) = if self.rollout {
+            (wanted, count)
+        } else {
+            (wanted.saturating_sub(count), count.saturating_sub(wanted))
+        };
         // nodes that no Machine has are used first
-        match cluster.topology.resized(all.max(count.saturating_add(new)), cluster.topology.count(Role::Worker)) {
+        match cluster.topology.resized(
+            all.max(count.saturating_add(new)),
+            cluster.topology.count(Role::Worker),
+        ) {
             Ok((topology, _)) => cluster.topology = topology,
             Err(why) => return findings.wrong(&at.key("replicas"), why.to_string()),
         }
-        let free = cluster.topology.numbered().into_iter().filter(|node| node.0 == Role::ControlPlane && !cluster.joined.contains(node));
+        let free = cluster
+            .topology
+            .numbered()
+            .into_iter()
+            .filter(|node| node.0 == Role::ControlPlane && !cluster.joined.contains(node));
         machines.extend(free.take(new.into()).collect::<Vec<_>>());
-        let gone: Vec<_> = machines.drain(..usize::from(oldest).min(machines.len())).collect();
-        cluster.topology.nodes.retain(|node| !gone.contains(&(node.role, node.number())));
+        let gone: Vec<_> = machines
+            .drain(..usize::from(oldest).min(machines.len()))
+            .collect();
+        cluster
+            .topology
+            .nodes
+            .retain(|node| !gone.contains(&(node.role, node.number())));
         cluster.joined = machines.into_iter().collect();
         cluster.tried.extend(cluster.joined.clone());
     }
@@ -168,10 +272,15 @@ impl RunStep for Capi {
         let management = Management::of(world, self.version(), task.stop).await?;
         let replicas = match self.replicas {
             Some(replicas) => replicas,
-            None => management.replicas().await.unwrap_or(world.topology.count(Role::ControlPlane)),
+            None => management
+                .replicas()
+                .await
+                .unwrap_or(world.topology.count(Role::ControlPlane)),
         };
         if self.delete {
-            management.kubectl(&["delete", "cluster", &cluster.name, "--wait=false"]).await?;
+            management
+                .kubectl(&["delete", "cluster", &cluster.name, "--wait=false"])
+                .await?;
         } else {
             if self.parallel {
                 management.add_machines(&cluster.name, replicas).await?;
@@ -182,22 +291,50 @@ impl RunStep for Capi {
                 rollout: self.rollout,
                 remediate_after: self.remediate_after.map(|time| time.0),
             };
-            management.apply(&objects::of(world, &cluster, &wanted, task.stop)?).await?;
-            management.patch("joindercluster", &cluster.name, &provisioned()).await?;
+            management
+                .apply(&objects::of(world, &cluster, &wanted, task.stop)?)
+                .await?;
+            management
+                .patch("joindercluster", &cluster.name, &provisioned())
+                .await?;
         }
-        let mut provider = Provider::new(world, &management, self.delay.map(|delay| delay.0).unwrap_or_default(), task.stop);
+        let mut provider = Provider::new(
+            world,
+            &management,
+            self.delay.map(|delay| delay.0).unwrap_or_default(),
+            task.stop,
+        );
         // The task's timeout also stops this step, a moment later. Ending here first allows to report what was seen.
         let limit = task.timeout.saturating_sub(began.elapsed() + LAST);
-        let patience = Patience { limit, every: EVERY, stop: task.stop.soft.clone() };
-        let last = last_seen(&patience, async || provider.pass().await, |seen| !matches!(seen, Ok(Some(_)))).await;
+        let patience = Patience {
+            limit,
+            every: EVERY,
+            stop: task.stop.soft.clone(),
+        };
+        let last = last_seen(
+            &patience,
+            async || provider.pass().await,
+            |seen| !matches!(seen, Ok(Some(_))),
+        )
+        .await;
         management.keep_logs(world).await;
         match last? {
-            None if !self.delete && management.list(&format!("{CORE}/clusters")).await.is_ok_and(|all| all.is_empty()) => {
-                Err(StepError::Failed(format!("the Cluster {} was deleted during the step", cluster.name)))
+            None if !self.delete
+                && management
+                    .list(&format!("{CORE}/clusters"))
+                    .await
+                    .is_ok_and(|all| all.is_empty()) =>
+            {
+                Err(StepError::Failed(format!(
+                    "the Cluster {} was deleted during the step",
+                    cluster.name
+                )))
             }
             None => Ok(()),
             Some(_) if task.stop.soft.is_cancelled() => Err(StepError::Stopped),
-            Some(missing) => Err(StepError::Failed(format!("Cluster API did not finish in time; last seen: {missing}"))),
+            Some(missing) => Err(StepError::Failed(format!(
+                "Cluster API did not finish in time; last seen: {missing}"
+            ))),
         }
     }
 }

@@ -18,7 +18,11 @@ use crate::workflow;
 
 /// Reads a file from a control plane. If `may_be_missing`, a missing file counts as empty.
 async fn read(node: &Node, path: &str, may_be_missing: bool) -> Result<Bytes, NodeError> {
-    if may_be_missing { Ok(node.read_if_there(path).await?.unwrap_or_default()) } else { node.read(path).await }
+    if may_be_missing {
+        Ok(node.read_if_there(path).await?.unwrap_or_default())
+    } else {
+        node.read(path).await
+    }
 }
 
 /// Shared by all joins of a step.
@@ -30,20 +34,44 @@ pub(in super::super) struct Joiner {
 
 impl Joiner {
     /// Reads the CA from a control plane whose API server is ready.
-    pub(in super::super) async fn prepare(cluster: Arc<Cluster>, commands: Commands, discovery: workflow::Discovery) -> Result<Self> {
+    pub(in super::super) async fn prepare(
+        cluster: Arc<Cluster>,
+        commands: Commands,
+        discovery: workflow::Discovery,
+    ) -> Result<Self> {
         // the first one may have been replaced, and joins itself
         let first = cluster.serving().await.unwrap_or(cluster.first());
         let early = commands.shared.kubeadm_overrides.allow_no_ca;
         let ca = read(first, path::CA, early).await?;
-        let discover = commands.shared.kubeadm_overrides.discovery.unwrap_or(match discovery {
-            workflow::Discovery::File => DiscoveryMode::File,
-            workflow::Discovery::Token => DiscoveryMode::Token,
-        });
-        let admin = if discover.wants_admin() { read(first, path::ADMIN_CONF, early).await? } else { Bytes::new() };
+        let discover = commands
+            .shared
+            .kubeadm_overrides
+            .discovery
+            .unwrap_or(match discovery {
+                workflow::Discovery::File => DiscoveryMode::File,
+                workflow::Discovery::Token => DiscoveryMode::Token,
+            });
+        let admin = if discover.wants_admin() {
+            read(first, path::ADMIN_CONF, early).await?
+        } else {
+            Bytes::new()
+        };
         let admin = String::from_utf8_lossy(&admin);
-        let known = Known { endpoint: &cluster.endpoint, token: &commands.shared.secrets.token, ca: &ca, admin: &admin };
-        let discovery = Discovery::of(discover, &known).map_err(|why| KubeadmError::Config { node: first.name.clone(), why })?;
-        Ok(Self { cluster, commands, discovery })
+        let known = Known {
+            endpoint: &cluster.endpoint,
+            token: &commands.shared.secrets.token,
+            ca: &ca,
+            admin: &admin,
+        };
+        let discovery = Discovery::of(discover, &known).map_err(|why| KubeadmError::Config {
+            node: first.name.clone(),
+            why,
+        })?;
+        Ok(Self {
+            cluster,
+            commands,
+            discovery,
+        })
     }
 
     /// Should ordinary work stop?
@@ -59,7 +87,11 @@ impl Joiner {
     /// Joins one node after a delay, unless the step is stopped first.
     pub(super) async fn join_after(&self, delay: Duration, node: &Node) -> Result<()> {
         let waited = pause(&node.name, delay, &self.commands.kubeadm.stop.soft).await;
-        if waited.is_err() || self.stopped() { Ok(()) } else { self.join(node).await }
+        if waited.is_err() || self.stopped() {
+            Ok(())
+        } else {
+            self.join(node).await
+        }
     }
 
     /// Joins one node.
@@ -68,7 +100,12 @@ impl Joiner {
         let document = self.prepare_node(node).await?;
         let (shared, policy) = (&self.commands.shared, self.commands.policy(node));
         let local = shared.external_etcd.is_none();
-        for (command, args) in phases::join(shared.kubeadm_overrides.phases, node.role == Role::ControlPlane, policy, local) {
+        for (command, args) in phases::join(
+            shared.kubeadm_overrides.phases,
+            node.role == Role::ControlPlane,
+            policy,
+            local,
+        ) {
             self.kubeadm(node, command, &document, args).await?;
         }
         self.joined(node, began).await
@@ -76,21 +113,43 @@ impl Joiner {
 
     /// Checks that this node's kubeadm supports joining in stages.
     pub(super) fn stages(&self, node: &Node) -> Result<()> {
-        self.commands.policy(node).stages().map_err(|why| StepError::Failed(format!("order staged: {why}")))
+        self.commands
+            .policy(node)
+            .stages()
+            .map_err(|why| StepError::Failed(format!("order staged: {why}")))
     }
 
     /// Runs kubeadm once on a prepared node.
-    pub(super) async fn kubeadm(&self, node: &Node, command: &str, document: &str, args: &[&str]) -> Result<()> {
-        Ok(self.commands.kubeadm.run(node, command, document, args).await?)
+    pub(super) async fn kubeadm(
+        &self,
+        node: &Node,
+        command: &str,
+        document: &str,
+        args: &[&str],
+    ) -> Result<()> {
+        Ok(self
+            .commands
+            .kubeadm
+            .run(node, command, document, args)
+            .await?)
     }
 
     /// Writes the files that the node needs to find the cluster; returns kubeadm's configuration.
     pub(in super::super) async fn prepare_node(&self, node: &Node) -> Result<String> {
         let commands = &self.commands;
         let control_plane = node.role == Role::ControlPlane;
-        let document =
-            config::join(&commands.shared, commands.policy(node), &node.name, node.address, control_plane, &self.discovery.document)
-                .map_err(|why| KubeadmError::Config { node: node.name.clone(), why })?;
+        let document = config::join(
+            &commands.shared,
+            commands.policy(node),
+            &node.name,
+            node.address,
+            control_plane,
+            &self.discovery.document,
+        )
+        .map_err(|why| KubeadmError::Config {
+            node: node.name.clone(),
+            why,
+        })?;
         for (path, bytes) in &self.discovery.files {
             node.write(path, 0o600, bytes).await?;
         }
@@ -100,10 +159,15 @@ impl Joiner {
     /// Publishes the successful join, adds a control plane to the load balancer, and inspects it.
     pub(super) async fn joined(&self, node: &Node, began: Stamp) -> Result<()> {
         let commands = &self.commands;
-        commands.kubeadm.events.worked(Work::Join, &node.name, began);
+        commands
+            .kubeadm
+            .events
+            .worked(Work::Join, &node.name, began);
         if node.role == Role::ControlPlane {
             self.cluster.admit(node, &commands.patience()).await?;
-            commands.inspect(&self.cluster, node, Work::Join, began).await;
+            commands
+                .inspect(&self.cluster, node, Work::Join, began)
+                .await;
         }
         commands.wait_for_pod_cidr(node).await;
         Ok(())

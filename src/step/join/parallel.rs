@@ -31,10 +31,18 @@ pub(super) async fn run(
     });
     let mut joins = JoinSet::new();
     for (at, node) in nodes.iter().enumerate() {
-        let delay = delay + random.as_mut().map_or(Duration::ZERO, |(most, random)| most.mul_f64(random.f64()));
-        let (joiner, node, slots, barrier) = (joiner.clone(), node.clone(), slots.clone(), barrier.clone());
+        let delay = delay
+            + random
+                .as_mut()
+                .map_or(Duration::ZERO, |(most, random)| most.mul_f64(random.f64()));
+        let (joiner, node, slots, barrier) =
+            (joiner.clone(), node.clone(), slots.clone(), barrier.clone());
         // The first joins get their slots here: if one had to wait for its slot, the others would wait at the barrier.
-        let slot = if at < most { slots.clone().try_acquire_owned().ok() } else { None };
+        let slot = if at < most {
+            slots.clone().try_acquire_owned().ok()
+        } else {
+            None
+        };
         joins.spawn(async move {
             let _slot = match slot {
                 Some(slot) => Some(slot),
@@ -48,5 +56,8 @@ pub(super) async fn run(
     }
     let mut ended = joins.join_all().await;
     ended.sort_by_key(|(index, _)| *index);
-    ended.into_iter().filter_map(|(_, outcome)| outcome.err()).collect()
+    ended
+        .into_iter()
+        .filter_map(|(_, outcome)| outcome.err())
+        .collect()
 }

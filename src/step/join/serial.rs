@@ -8,7 +8,11 @@ use crate::cluster::node::Node;
 use crate::step::StepError;
 
 /// Joins in the order of the nodes, each after this delay; returns the failures.
-pub(super) async fn run(joiner: &Arc<Joiner>, nodes: &[Arc<Node>], delay: Duration) -> Vec<StepError> {
+pub(super) async fn run(
+    joiner: &Arc<Joiner>,
+    nodes: &[Arc<Node>],
+    delay: Duration,
+) -> Vec<StepError> {
     let mut failures = Vec::new();
     for node in nodes {
         if let Err(failure) = joiner.join_after(delay, node).await {

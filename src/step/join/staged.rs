@@ -22,7 +22,11 @@ const GLANCE: Duration = Duration::from_millis(50);
 ///
 /// # Errors
 /// If this kubeadm has no such phases; no node was changed then.
-pub(super) async fn run(joiner: &Arc<Joiner>, nodes: &[Arc<Node>], observer: Option<&Observer>) -> Result<Vec<StepError>> {
+pub(super) async fn run(
+    joiner: &Arc<Joiner>,
+    nodes: &[Arc<Node>],
+    observer: Option<&Observer>,
+) -> Result<Vec<StepError>> {
     for node in nodes.iter().filter(|node| node.role == Role::ControlPlane) {
         joiner.stages(node)?;
     }
@@ -31,13 +35,29 @@ pub(super) async fn run(joiner: &Arc<Joiner>, nodes: &[Arc<Node>], observer: Opt
         Role::ControlPlane => control_plane(joiner, node, &ticket, observer).await,
         Role::Worker | Role::Etcd => joiner.join(node).await,
     });
-    Ok(join_all(joins).await.into_iter().filter_map(Result::err).collect())
+    Ok(join_all(joins)
+        .await
+        .into_iter()
+        .filter_map(Result::err)
+        .collect())
 }
 
-async fn control_plane(joiner: &Joiner, node: &Node, ticket: &Semaphore, observer: Option<&Observer>) -> Result<()> {
+async fn control_plane(
+    joiner: &Joiner,
+    node: &Node,
+    ticket: &Semaphore,
+    observer: Option<&Observer>,
+) -> Result<()> {
     let began = Stamp::now();
     let document = joiner.prepare_node(node).await?;
-    joiner.kubeadm(node, "join", &document, &["--skip-phases", SKIPPED_BEFORE_ETCD]).await?;
+    joiner
+        .kubeadm(
+            node,
+            "join",
+            &document,
+            &["--skip-phases", SKIPPED_BEFORE_ETCD],
+        )
+        .await?;
     let turn = tokio::select! {
         () = joiner.until_stopped() => return Err(StepError::Stopped),
         turn = ticket.acquire() => turn,
@@ -55,13 +75,31 @@ async fn control_plane(joiner: &Joiner, node: &Node, ticket: &Semaphore, observe
         Some(ended) => ended?,
         None => etcd.await?,
     }
-    joiner.kubeadm(node, "join", &document, &["--skip-phases", SKIPPED_AFTER_ETCD]).await?;
+    joiner
+        .kubeadm(
+            node,
+            "join",
+            &document,
+            &["--skip-phases", SKIPPED_AFTER_ETCD],
+        )
+        .await?;
     joiner.joined(node, began).await
 }
 
 /// Waits until the node's member has been promoted; forever if etcd is not sampled.
 async fn promoted(observer: Option<&Observer>, node: &str, since: Stamp) {
-    let Some(observer) = observer else { return std::future::pending().await };
-    let patience = Patience { limit: FOREVER, every: GLANCE, stop: CancellationToken::new() };
-    last_seen(&patience, async || observer.promoted(node, since), |promoted| *promoted).await;
+    let Some(observer) = observer else {
+        return std::future::pending().await;
+    };
+    let patience = Patience {
+        limit: FOREVER,
+        every: GLANCE,
+        stop: CancellationToken::new(),
+    };
+    last_seen(
+        &patience,
+        async || observer.promoted(node, since),
+        |promoted| *promoted,
+    )
+    .await;
 }

@@ -82,7 +82,9 @@ impl Join {
     fn delays(&self) -> (Duration, Duration) {
         match self.provision {
             None => (Duration::ZERO, Duration::ZERO),
-            Some(Provision { delay, up_front }) if up_front || self.order == Order::Staged => (delay.0, Duration::ZERO),
+            Some(Provision { delay, up_front }) if up_front || self.order == Order::Staged => {
+                (delay.0, Duration::ZERO)
+            }
             Some(Provision { delay, .. }) => (Duration::ZERO, delay.0),
         }
     }
@@ -94,55 +96,117 @@ impl RunStep for Join {
     }
 
     fn describe(&self) -> String {
-        let nodes = self.nodes.as_ref().map_or_else(|| "all nodes but the first".to_owned(), ToString::to_string);
-        let most = self.in_flight.map(|n| format!(", {n} at a time")).unwrap_or_default();
-        let jitter = self.jitter.map(|jitter| format!(", jitter up to {jitter}")).unwrap_or_default();
-        let seed = self.seed.map(|seed| format!(", seed {seed}")).unwrap_or_default();
-        let watched = if self.watch_calls { ", calls to etcd recorded" } else { "" };
+        let nodes = self
+            .nodes
+            .as_ref()
+            .map_or_else(|| "all nodes but the first".to_owned(), ToString::to_string);
+        let most = self
+            .in_flight
+            .map(|n| format!(", {n} at a time"))
+            .unwrap_or_default();
+        let jitter = self
+            .jitter
+            .map(|jitter| format!(", jitter up to {jitter}"))
+            .unwrap_or_default();
+        let seed = self
+            .seed
+            .map(|seed| format!(", seed {seed}"))
+            .unwrap_or_default();
+        let watched = if self.watch_calls {
+            ", calls to etcd recorded"
+        } else {
+            ""
+        };
         let late = match self.provision {
             None => String::new(),
-            Some(Provision { delay, up_front: true }) => format!(", all machines arrive after {delay}"),
-            Some(Provision { delay, up_front: false }) => format!(", each machine takes {delay} to arrive"),
+            Some(Provision {
+                delay,
+                up_front: true,
+            }) => format!(", all machines arrive after {delay}"),
+            Some(Provision {
+                delay,
+                up_front: false,
+            }) => format!(", each machine takes {delay} to arrive"),
         };
-        format!("kubeadm join of {nodes}, {}{most}{late}{jitter}{seed}{watched}", self.order.as_str())
+        format!(
+            "kubeadm join of {nodes}, {}{most}{late}{jitter}{seed}{watched}",
+            self.order.as_str()
+        )
     }
 
     fn least_time(&self, cluster: &Shape) -> Duration {
-        let selected = cluster.topology.selected(self.nodes.as_ref().unwrap_or(&Selector::all()));
+        let selected = cluster
+            .topology
+            .selected(self.nodes.as_ref().unwrap_or(&Selector::all()));
         let nodes = selected.nodes.iter().filter(|node| **node != FIRST).count();
-        let in_flight = if self.order == Order::Serial { 1 } else { self.in_flight.unwrap_or(nodes).max(1) };
+        let in_flight = if self.order == Order::Serial {
+            1
+        } else {
+            self.in_flight.unwrap_or(nodes).max(1)
+        };
         let (before_all, before_each) = self.delays();
-        before_all + before_each.saturating_mul(u32::try_from(nodes.div_ceil(in_flight)).unwrap_or(u32::MAX))
+        before_all
+            + before_each
+                .saturating_mul(u32::try_from(nodes.div_ceil(in_flight)).unwrap_or(u32::MAX))
     }
 
     fn fault_points(&self, nodes: &Topology) -> Option<FaultPoints> {
         let mut selected = nodes.selected(self.nodes.as_ref().unwrap_or(&Selector::all()));
         selected.nodes.remove(&FIRST);
         let kubeadm_on = (!selected.unknown).then_some(selected.nodes);
-        Some(FaultPoints { calls: &[MemberAdd, MemberList, MemberPromote, Status], phases: true, kubeadm_on })
+        Some(FaultPoints {
+            calls: &[MemberAdd, MemberList, MemberPromote, Status],
+            phases: true,
+            kubeadm_on,
+        })
     }
 
     fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
         let nodes = at.key("nodes");
         let mut selected = match &self.nodes {
-            Some(selector) => look_up(selector, &cluster.topology, Empty::Allowed(self.allow_empty), &nodes, findings),
+            Some(selector) => look_up(
+                selector,
+                &cluster.topology,
+                Empty::Allowed(self.allow_empty),
+                &nodes,
+                findings,
+            ),
             None => cluster.topology.selected(&Selector::all()),
         };
         if selected.unknown {
-            findings.wrong(&nodes, "leader, followers and learner are members of etcd already and cannot join");
+            findings.wrong(
+                &nodes,
+                "leader, followers and learner are members of etcd already and cannot join",
+            );
         }
         if selected.nodes.remove(&FIRST) && selected.nodes.is_empty() && !self.allow_empty {
             let help = "select others, or raise `controlPlanes` or `workers` of the cluster";
-            findings.wrong_with(&nodes, "there is no node that could join: cp1 is created by `init`", help);
+            findings.wrong_with(
+                &nodes,
+                "there is no node that could join: cp1 is created by `init`",
+                help,
+            );
         }
-        let again: Vec<String> = selected.nodes.intersection(&cluster.joined).map(|node| short(*node)).collect();
+        let again: Vec<String> = selected
+            .nodes
+            .intersection(&cluster.joined)
+            .map(|node| short(*node))
+            .collect();
         if !again.is_empty() {
             let help = "select nodes that have not joined, or `reset` these before";
-            findings.wrong_with(&nodes, format!("{} joined in an earlier task", again.join(", ")), help);
+            findings.wrong_with(
+                &nodes,
+                format!("{} joined in an earlier task", again.join(", ")),
+                help,
+            );
         }
         cluster.join(&selected.nodes);
         if self.order != Order::Parallel {
-            let ignored = [("inFlight", self.in_flight.is_some()), ("jitter", self.jitter.is_some()), ("seed", self.seed.is_some())];
+            let ignored = [
+                ("inFlight", self.in_flight.is_some()),
+                ("jitter", self.jitter.is_some()),
+                ("seed", self.seed.is_some()),
+            ];
             for (key, _) in ignored.into_iter().filter(|(_, there)| *there) {
                 findings.wrong(&at.key(key), format!("`{key}` needs `order: parallel`"));
             }
@@ -152,20 +216,37 @@ impl RunStep for Join {
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
         let cluster = world.cluster()?;
         let first = cluster.first().index;
-        let selected = select(&cluster, self.nodes.as_ref().unwrap_or(&Selector::all()), self.allow_empty).await?;
-        let nodes: Vec<Arc<Node>> = selected.into_iter().filter(|node| node.index != first).collect();
+        let selected = select(
+            &cluster,
+            self.nodes.as_ref().unwrap_or(&Selector::all()),
+            self.allow_empty,
+        )
+        .await?;
+        let nodes: Vec<Arc<Node>> = selected
+            .into_iter()
+            .filter(|node| node.index != first)
+            .collect();
         if nodes.is_empty() && !self.allow_empty {
             let (order, first) = (self.order.as_str(), &cluster.first().name);
-            return Err(StepError::Failed(format!("order {order}: {first} is created by `init`, and there is no other node to join")));
+            return Err(StepError::Failed(format!(
+                "order {order}: {first} is created by `init`, and there is no other node to join"
+            )));
         }
         these(world, &cluster, &nodes, self, task.stop).await
     }
 }
 
 /// Joins exactly these nodes.
-pub(in super::super) async fn these(world: &World, cluster: &Arc<Cluster>, nodes: &[Arc<Node>], join: &Join, stop: &Stop) -> Result<()> {
+pub(in super::super) async fn these(
+    world: &World,
+    cluster: &Arc<Cluster>,
+    nodes: &[Arc<Node>],
+    join: &Join,
+    stop: &Stop,
+) -> Result<()> {
     let commands = Commands::of(world, cluster, stop)?;
-    let joiner = Arc::new(node::Joiner::prepare(cluster.clone(), commands, world.topology.discovery).await?);
+    let joiner =
+        Arc::new(node::Joiner::prepare(cluster.clone(), commands, world.topology.discovery).await?);
     let began = Stamp::now();
     let of = nodes.len();
     let (before_all, before_each) = join.delays();
@@ -175,11 +256,25 @@ pub(in super::super) async fn these(world: &World, cluster: &Arc<Cluster>, nodes
     let failures = match join.order {
         Order::Serial => serial::run(&joiner, nodes, before_each).await,
         Order::Parallel => {
-            let jitter = join.jitter.map(|most| (most.0, join.seed.unwrap_or(world.seed)));
-            parallel::run(&joiner, nodes, join.in_flight, before_each, jitter, &world.events).await
+            let jitter = join
+                .jitter
+                .map(|most| (most.0, join.seed.unwrap_or(world.seed)));
+            parallel::run(
+                &joiner,
+                nodes,
+                join.in_flight,
+                before_each,
+                jitter,
+                &world.events,
+            )
+            .await
         }
         Order::Staged => staged::run(&joiner, nodes, world.observer.as_ref()).await?,
     };
     world.events.worked(Work::Joins, &cluster.name, began);
-    if failures.is_empty() { Ok(()) } else { Err(StepError::Joins { failures, of }) }
+    if failures.is_empty() {
+        Ok(())
+    } else {
+        Err(StepError::Joins { failures, of })
+    }
 }

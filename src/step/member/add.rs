@@ -51,7 +51,10 @@ pub(super) async fn add(world: &World, add: &AddMember, stop: &Stop) -> Result<(
     let via = asked::via(&cluster, add.via.as_ref(), None).await?;
     let peer_url = peer_url(node.address);
     let kind = add.kind.as_str();
-    let change = MemberChange::Add { peer_url: peer_url.clone(), learner: add.kind == MemberKind::Learner };
+    let change = MemberChange::Add {
+        peer_url: peer_url.clone(),
+        learner: add.kind == MemberKind::Learner,
+    };
     let what = format!("add {} as a {kind} via {}", node.name, via.name);
     let is_own = |member: &Member| member.peer_urls.contains(&peer_url);
     let within = add.within.map_or(Duration::ZERO, |within| within.0);
@@ -66,8 +69,18 @@ pub(super) async fn add(world: &World, add: &AddMember, stop: &Stop) -> Result<(
         () if member.started() => member.name.clone(),
         () => member.id.to_string(),
     };
-    let list = members.iter().flat_map(|member| member.peer_urls.iter().map(move |url| format!("{}={url}", name(member)))).collect();
+    let list = members
+        .iter()
+        .flat_map(|member| {
+            member
+                .peer_urls
+                .iter()
+                .map(move |url| format!("{}={url}", name(member)))
+        })
+        .collect();
     cluster.begin_member(&node.name, list, false);
-    world.events.note(format!("added {} as a {kind} via {}", node.name, via.name));
+    world
+        .events
+        .note(format!("added {} as a {kind} via {}", node.name, via.name));
     Ok(())
 }

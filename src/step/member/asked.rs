@@ -22,7 +22,11 @@ const EVERY: Duration = Duration::from_millis(100);
 
 /// The node to ask: the named one, else the first voter that answers. The changed node itself is only asked if no other one answers,
 /// because a removed member stops before it has answered.
-pub(in super::super) async fn via(cluster: &Cluster, named: Option<&Selector>, changed: Option<&Node>) -> Result<Arc<Node>> {
+pub(in super::super) async fn via(
+    cluster: &Cluster,
+    named: Option<&Selector>,
+    changed: Option<&Node>,
+) -> Result<Arc<Node>> {
     if let Some(selector) = named {
         return Ok(only(cluster, selector).await?);
     }
@@ -47,7 +51,12 @@ pub async fn members(node: &Node) -> Result<Vec<Member>, String> {
 }
 
 /// Sends a change to etcd and returns the resulting members. An error says whether a retry can succeed.
-pub(super) async fn ask(via: &Node, what: &str, call: Call, limit: Duration) -> Result<Vec<Member>, (StepError, bool)> {
+pub(super) async fn ask(
+    via: &Node,
+    what: &str,
+    call: Call,
+    limit: Duration,
+) -> Result<Vec<Member>, (StepError, bool)> {
     let (why, failure) = match via.agent().ask(call, limit).await {
         Ok(CallResult::Members { members }) => return Ok(members),
         Ok(CallResult::Refused { why, failure }) => (format!("{}: {why}", via.name), failure),
@@ -55,7 +64,10 @@ pub(super) async fn ask(via: &Node, what: &str, call: Call, limit: Duration) -> 
         Err(e) => return Err((StepError::Failed(format!("{what}: {e}")), false)),
     };
     let error = match failure {
-        Failure::Refused { .. } => StepError::Refused { what: what.to_owned(), why },
+        Failure::Refused { .. } => StepError::Refused {
+            what: what.to_owned(),
+            why,
+        },
         _ => StepError::Failed(format!("{what}: {why}")),
     };
     Err((error, failure.is_temporary()))
@@ -73,7 +85,17 @@ pub(in super::super) async fn change(
 ) -> Result<Vec<Member>> {
     let mut end = None;
     loop {
-        let (error, retry) = match ask(via, what, Call::Change { etcd: via.etcd(), change: change.clone() }, ASK).await {
+        let (error, retry) = match ask(
+            via,
+            what,
+            Call::Change {
+                etcd: via.etcd(),
+                change: change.clone(),
+            },
+            ASK,
+        )
+        .await
+        {
             Ok(members) => return Ok(members),
             Err(failed) => failed,
         };
@@ -97,10 +119,16 @@ pub(in super::super) async fn change(
 /// Do the lists before and after it prove a change? If the first one already showed it, or is missing, etcd's refusal counts.
 fn was_made(change: &MemberChange, before: Option<&[Member]>, after: &[Member]) -> bool {
     let shows = |members: &[Member]| match change {
-        MemberChange::Add { peer_url, .. } => members.iter().any(|member| member.peer_urls.contains(peer_url)),
-        MemberChange::Promote { id } => members.iter().any(|member| member.id == *id && !member.learner),
+        MemberChange::Add { peer_url, .. } => members
+            .iter()
+            .any(|member| member.peer_urls.contains(peer_url)),
+        MemberChange::Promote { id } => members
+            .iter()
+            .any(|member| member.id == *id && !member.learner),
         MemberChange::Remove { id } => !members.iter().any(|member| member.id == *id),
-        MemberChange::Update { id, peer_url } => members.iter().any(|member| member.id == *id && member.peer_urls.contains(peer_url)),
+        MemberChange::Update { id, peer_url } => members
+            .iter()
+            .any(|member| member.id == *id && member.peer_urls.contains(peer_url)),
     };
     before.is_some_and(|before| !shows(before)) && shows(after)
 }
@@ -111,8 +139,14 @@ mod tests {
 
     #[test]
     fn a_list_that_nobody_gave_shows_no_addition() {
-        let add = MemberChange::Add { peer_url: "own".into(), learner: true };
-        let list = [Member { peer_urls: vec!["own".into()], ..Member::default() }];
+        let add = MemberChange::Add {
+            peer_url: "own".into(),
+            learner: true,
+        };
+        let list = [Member {
+            peer_urls: vec!["own".into()],
+            ..Member::default()
+        }];
         assert!(was_made(&add, Some(&[]), &list));
         assert!(!was_made(&add, Some(&list), &list), "it was there before");
         assert!(!was_made(&add, None, &list), "it may have been");

@@ -50,11 +50,27 @@ pub struct UpdateMember {
 pub(super) async fn promote(world: &World, promote: &ChangeMember, stop: &Stop) -> Result<()> {
     let words = ("promote", "is promoted");
     let began = Stamp::now();
-    let node = one(world, promote, words, |id| MemberChange::Promote { id }, stop).await?;
+    let node = one(
+        world,
+        promote,
+        words,
+        |id| MemberChange::Promote { id },
+        stop,
+    )
+    .await?;
     // expectations use samples, so wait until one shows the promotion
     if let Some(observer) = &world.observer {
-        let patience = Patience { limit: SEEN, every: GLANCE, stop: stop.soft.clone() };
-        last_seen(&patience, async || observer.promoted(&node, began), |promoted| *promoted).await;
+        let patience = Patience {
+            limit: SEEN,
+            every: GLANCE,
+            stop: stop.soft.clone(),
+        };
+        last_seen(
+            &patience,
+            async || observer.promoted(&node, began),
+            |promoted| *promoted,
+        )
+        .await;
     }
     Ok(())
 }
@@ -65,7 +81,9 @@ pub(super) async fn promote(world: &World, promote: &ChangeMember, stop: &Stop) 
 /// etcd's error.
 pub(super) async fn remove(world: &World, remove: &ChangeMember, stop: &Stop) -> Result<()> {
     let words = ("remove", "is removed");
-    one(world, remove, words, |id| MemberChange::Remove { id }, stop).await.map(drop)
+    one(world, remove, words, |id| MemberChange::Remove { id }, stop)
+        .await
+        .map(drop)
 }
 
 /// Changes a peer URL in the list.
@@ -73,9 +91,24 @@ pub(super) async fn remove(world: &World, remove: &ChangeMember, stop: &Stop) ->
 /// # Errors
 /// etcd's error.
 pub(super) async fn update(world: &World, update: &UpdateMember, stop: &Stop) -> Result<()> {
-    let change = |id| MemberChange::Update { id, peer_url: update.peer_url.clone() };
-    let member = ChangeMember { node: update.node.clone(), via: update.via.clone(), within: None };
-    one(world, &member, ("update", "has another peer URL"), change, stop).await.map(drop)
+    let change = |id| MemberChange::Update {
+        id,
+        peer_url: update.peer_url.clone(),
+    };
+    let member = ChangeMember {
+        node: update.node.clone(),
+        via: update.via.clone(),
+        within: None,
+    };
+    one(
+        world,
+        &member,
+        ("update", "has another peer URL"),
+        change,
+        stop,
+    )
+    .await
+    .map(drop)
 }
 
 /// Makes a change; returns the node's name.
@@ -94,10 +127,27 @@ async fn one(
     let url = peer_url(node.address);
     let members = asked::members(&via).await.map_err(failed)?;
     // also by URL, because a member that has not started has no name
-    let member = members.iter().find(|member| member.name == node.name || member.peer_urls.contains(&url));
-    let id = member.map(|member| member.id).ok_or_else(|| failed("it is not in the member list".into()))?;
+    let member = members
+        .iter()
+        .find(|member| member.name == node.name || member.peer_urls.contains(&url));
+    let id = member
+        .map(|member| member.id)
+        .ok_or_else(|| failed("it is not in the member list".into()))?;
     let began = Stamp::now();
-    asked::change(&via, &what, &change(id), wanted.within.map_or(Duration::ZERO, |within| within.0), Some(&members), stop).await?;
-    world.events.note(format!("{} {done} via {} in {}", node.name, via.name, human(Stamp::now().since(began))));
+    asked::change(
+        &via,
+        &what,
+        &change(id),
+        wanted.within.map_or(Duration::ZERO, |within| within.0),
+        Some(&members),
+        stop,
+    )
+    .await?;
+    world.events.note(format!(
+        "{} {done} via {} in {}",
+        node.name,
+        via.name,
+        human(Stamp::now().since(began))
+    ));
     Ok(node.name.clone())
 }

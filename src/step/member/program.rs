@@ -13,18 +13,30 @@ const ROLE: &str = "etcd-program";
 /// # Errors
 /// [`StepError::Failed`] with the reason.
 pub(in super::super) async fn replace(world: &World, node: &Node, version: &str) -> Result<()> {
-    let failed = |why: String| StepError::Failed(format!("put etcd {version} into {}: {why}", node.name));
-    let image = world.images.more_etcd.get(version).ok_or_else(|| failed("no image for this version".into()))?;
-    let tar = taken_out(world, &format!("{}-{version}", node.name), image).await.map_err(|e| failed(e.to_string()))?;
+    let failed =
+        |why: String| StepError::Failed(format!("put etcd {version} into {}: {why}", node.name));
+    let image = world
+        .images
+        .more_etcd
+        .get(version)
+        .ok_or_else(|| failed("no image for this version".into()))?;
+    let tar = taken_out(world, &format!("{}-{version}", node.name), image)
+        .await
+        .map_err(|e| failed(e.to_string()))?;
     let program = only_file(&tar).map_err(|e| failed(e.to_string()))?;
     node.write(path::ETCD_PROGRAM, 0o755, &program).await?;
-    world.events.note(format!("etcd of {} is now version {version}", node.name));
+    world
+        .events
+        .note(format!("etcd of {} is now version {version}", node.name));
     Ok(())
 }
 
 /// The engine can only read files from containers, so a labelled one is created for a moment.
 async fn taken_out(world: &World, name: &str, image: &str) -> Result<Vec<u8>, RuntimeError> {
-    let labels = label::with_role(label::common(&world.run, &world.topology.name, world.lifetime), ROLE);
+    let labels = label::with_role(
+        label::common(&world.run, &world.topology.name, world.lifetime),
+        ROLE,
+    );
     let spec = ContainerSpec {
         name: name.to_owned(),
         image: image.to_owned(),

@@ -41,7 +41,23 @@ pub(super) async fn put(world: &World, put: &PutEntries) -> Result<()> {
     let size = usize::try_from(put.size.0).unwrap_or(usize::MAX);
     let began = Stamp::now();
     let what = format!("put {} entries via {}", put.entries, via.name);
-    asked::ask(&via, &what, Call::Put { etcd: via.etcd(), entries: put.entries, size }, LIMIT).await.map_err(|(error, _)| error)?;
-    world.events.note(format!("wrote {} entries via {} in {}", put.entries, via.name, human(Stamp::now().since(began))));
+    asked::ask(
+        &via,
+        &what,
+        Call::Put {
+            etcd: via.etcd(),
+            entries: put.entries,
+            size,
+        },
+        LIMIT,
+    )
+    .await
+    .map_err(|(error, _)| error)?;
+    world.events.note(format!(
+        "wrote {} entries via {} in {}",
+        put.entries,
+        via.name,
+        human(Stamp::now().since(began))
+    ));
     Ok(())
 }

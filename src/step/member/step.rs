@@ -65,7 +65,11 @@ pub enum Change {
 impl Member {
     /// The etcd version whose image it needs.
     pub fn etcd_version(&self) -> Option<&str> {
-        if let Change::Start(start) = &self.change { start.version.as_deref() } else { None }
+        if let Change::Start(start) = &self.change {
+            start.version.as_deref()
+        } else {
+            None
+        }
     }
 }
 
@@ -75,12 +79,29 @@ impl RunStep for Member {
     }
 
     fn describe(&self) -> String {
-        let within = |within: Option<Span>| within.map(|within| format!(", within {within}")).unwrap_or_default();
+        let within = |within: Option<Span>| {
+            within
+                .map(|within| format!(", within {within}"))
+                .unwrap_or_default()
+        };
         let what = match &self.change {
-            Change::Add(add) => format!("add {} as a {}{}", add.node, add.kind.as_str(), within(add.within)),
+            Change::Add(add) => format!(
+                "add {} as a {}{}",
+                add.node,
+                add.kind.as_str(),
+                within(add.within)
+            ),
             Change::Start(start) => {
-                let delay = start.delay.map(|delay| format!("after {delay} ")).unwrap_or_default();
-                format!("{delay}start etcd of {} until {}{}", start.node, start.until.as_str(), within(start.within))
+                let delay = start
+                    .delay
+                    .map(|delay| format!("after {delay} "))
+                    .unwrap_or_default();
+                format!(
+                    "{delay}start etcd of {} until {}{}",
+                    start.node,
+                    start.until.as_str(),
+                    within(start.within)
+                )
             }
             Change::Promote(change) => format!("promote {}{}", change.node, within(change.within)),
             Change::Remove(change) => format!("remove {}{}", change.node, within(change.within)),
@@ -88,12 +109,23 @@ impl RunStep for Member {
             Change::Stop(stop) => format!("{} etcd of {}", stop.how.as_str(), stop.node),
             Change::Put(put) => format!("put {} entries", put.entries),
         };
-        let fails = self.fails.as_ref().map(|text| format!(", which fails with {text:?}")).unwrap_or_default();
+        let fails = self
+            .fails
+            .as_ref()
+            .map(|text| format!(", which fails with {text:?}"))
+            .unwrap_or_default();
         what + &fails
     }
 
     fn least_time(&self, _: &Shape) -> Duration {
-        if let Change::Start(StartMember { delay: Some(delay), .. }) = &self.change { delay.0 } else { Duration::ZERO }
+        if let Change::Start(StartMember {
+            delay: Some(delay), ..
+        }) = &self.change
+        {
+            delay.0
+        } else {
+            Duration::ZERO
+        }
     }
 
     async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
@@ -106,11 +138,15 @@ impl RunStep for Member {
             Change::Stop(member) => stop(world, member).await,
             Change::Put(entries) => put(world, entries).await,
         };
-        let Some(text) = &self.fails else { return ended };
+        let Some(text) = &self.fails else {
+            return ended;
+        };
         match ended {
             Err(StepError::Refused { why, .. }) if why.contains(text.as_str()) => Ok(()),
             Err(e) => Err(e),
-            Ok(()) => Err(StepError::Failed(format!("the change succeeded: expected an error with {text:?}"))),
+            Ok(()) => Err(StepError::Failed(format!(
+                "the change succeeded: expected an error with {text:?}"
+            ))),
         }
     }
 }

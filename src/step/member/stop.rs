@@ -48,7 +48,12 @@ pub(super) async fn stop(world: &World, stop: &StopMember) -> Result<()> {
     let cluster = world.cluster()?;
     let node = only(&cluster, &stop.node).await?;
     let began = Stamp::now();
-    let publish = |change| world.events.publish(Event::NodeChanged { node: node.name.clone(), change });
+    let publish = |change| {
+        world.events.publish(Event::NodeChanged {
+            node: node.name.clone(),
+            change,
+        })
+    };
     // published first, so that invariants do not blame etcd for the outage
     publish(NodeChange::EtcdStopped { began });
     let ended = end(&node, stop.how).await;
@@ -56,7 +61,9 @@ pub(super) async fn stop(world: &World, stop: &StopMember) -> Result<()> {
         publish(NodeChange::EtcdStarted);
     }
     ended?;
-    world.events.note(format!("etcd of {} has ended", node.name));
+    world
+        .events
+        .note(format!("etcd of {} has ended", node.name));
     Ok(())
 }
 
@@ -65,6 +72,17 @@ pub(super) async fn stop(world: &World, stop: &StopMember) -> Result<()> {
 /// # Errors
 /// As [`stop`].
 pub(in super::super) async fn end(node: &Node, how: Ending) -> Result<()> {
-    let ended = node.agent().ask(Call::End { program: "etcd".into(), kill: how == Ending::Kill }, ASK).await;
-    ended.map(drop).map_err(|e| StepError::Failed(format!("{} etcd of {}: {e}", how.as_str(), node.name)))
+    let ended = node
+        .agent()
+        .ask(
+            Call::End {
+                program: "etcd".into(),
+                kill: how == Ending::Kill,
+            },
+            ASK,
+        )
+        .await;
+    ended
+        .map(drop)
+        .map_err(|e| StepError::Failed(format!("{} etcd of {}: {e}", how.as_str(), node.name)))
 }

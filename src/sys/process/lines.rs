@@ -19,7 +19,11 @@ impl Lines {
                 self.open.extend_from_slice(&rest[..room]);
                 rest = &rest[room..];
                 // do not cut inside a character
-                let torn = self.open.utf8_chunks().last().map_or(0, |chunk| chunk.invalid().len());
+                let torn = self
+                    .open
+                    .utf8_chunks()
+                    .last()
+                    .map_or(0, |chunk| chunk.invalid().len());
                 let next = self.open.split_off(self.open.len() - torn);
                 say(shown(&self.open), true);
                 self.open = next;
@@ -87,7 +91,11 @@ mod tests {
         for size in [1000, 4096, 100_000] {
             let pieces: Vec<&[u8]> = long.as_bytes().chunks(size).collect();
             let said = lines(&pieces);
-            assert!(said.len() >= 3 && said.iter().all(|line| line.len() <= LONGEST + 1), "{}", said.len());
+            assert!(
+                said.len() >= 3 && said.iter().all(|line| line.len() <= LONGEST + 1),
+                "{}",
+                said.len()
+            );
             assert_eq!(said.concat(), long);
         }
         let told = said(&[long.as_bytes(), b"\nnext\n"]);

@@ -25,14 +25,22 @@ impl Kin {
     /// All running processes that belong to the program, without the program itself. A zombie does not count: it has ended, but its parent
     /// has not read its exit status yet.
     pub(super) fn others(&self) -> Vec<i32> {
-        let Ok(entries) = fs::read_dir("/proc") else { return Vec::new() };
-        let pids = entries.flatten().filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
-        pids.filter(|pid| *pid != self.leader && self.owns(*pid)).collect()
+        let Ok(entries) = fs::read_dir("/proc") else {
+            return Vec::new();
+        };
+        let pids = entries
+            .flatten()
+            .filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
+        pids.filter(|pid| *pid != self.leader && self.owns(*pid))
+            .collect()
     }
 
     /// Those that have left the process group.
     pub(super) fn outside(&self) -> Vec<i32> {
-        self.others().into_iter().filter(|pid| group_of(*pid) != Some(self.leader)).collect()
+        self.others()
+            .into_iter()
+            .filter(|pid| group_of(*pid) != Some(self.leader))
+            .collect()
     }
 
     fn owns(&self, pid: i32) -> bool {
@@ -45,7 +53,10 @@ impl Kin {
             return false;
         }
         let wanted = format!("{MARK}={}", self.mark);
-        fs::read(format!("/proc/{pid}/environ")).is_ok_and(|all| all.split(|byte| *byte == 0).any(|entry| entry == wanted.as_bytes()))
+        fs::read(format!("/proc/{pid}/environ")).is_ok_and(|all| {
+            all.split(|byte| *byte == 0)
+                .any(|entry| entry == wanted.as_bytes())
+        })
     }
 }
 
@@ -65,7 +76,11 @@ pub(super) fn signal(pids: &[i32], signal: Signal) {
 pub(super) fn named(pid: i32) -> String {
     let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     let line = String::from_utf8_lossy(&line);
-    let mut text = line.split('\0').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
+    let mut text = line
+        .split('\0')
+        .filter(|word| !word.is_empty())
+        .collect::<Vec<_>>()
+        .join(" ");
     if let Some((at, _)) = text.char_indices().nth(SHOWN) {
         text.truncate(at);
         text.push('…');

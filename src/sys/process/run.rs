@@ -99,7 +99,12 @@ pub struct Ran {
 ///
 /// A soft stop sends TERM to everything it started, and KILL after `grace`; a hard stop sends KILL immediately. Processes that it leaves
 /// running are ended in the same way. If the future is dropped, everything is killed.
-pub async fn run(program: &Program, grace: Duration, stop: &Stop, hear: impl FnMut(Pipe, String, bool)) -> Ran {
+pub async fn run(
+    program: &Program,
+    grace: Duration,
+    stop: &Stop,
+    hear: impl FnMut(Pipe, String, bool),
+) -> Ran {
     follow(program, grace, stop, hear, None).await
 }
 
@@ -112,19 +117,36 @@ pub async fn follow(
     mut hear: impl FnMut(Pipe, String, bool),
     others: Option<&mut JoinSet<()>>,
 ) -> Ran {
-    let ended = |end| Ran { end, leaked: Vec::new(), left: Vec::new() };
+    let ended = |end| Ran {
+        end,
+        leaked: Vec::new(),
+        left: Vec::new(),
+    };
     let mut command = Command::new(&program.program);
-    command.args(&program.args).envs(program.env.iter().map(|(name, value)| (name, value)));
+    command
+        .args(&program.args)
+        .envs(program.env.iter().map(|(name, value)| (name, value)));
     // each run of joinder has read random bytes before
-    let mark = if others.is_none() { random::word(16).unwrap_or_default() } else { String::new() };
+    let mark = if others.is_none() {
+        random::word(16).unwrap_or_default()
+    } else {
+        String::new()
+    };
     if !mark.is_empty() {
         command.env(MARK, &mark);
     }
-    command.process_group(0).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .process_group(0)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     if let Some(dir) = &program.dir {
         if !dir.is_dir() {
             // the system's "No such file or directory" would read as if the program were missing
-            return ended(End::NotStarted(format!("there is no folder {}", dir.display())));
+            return ended(End::NotStarted(format!(
+                "there is no folder {}",
+                dir.display()
+            )));
         }
         command.current_dir(dir);
     }
@@ -132,7 +154,11 @@ pub async fn follow(
     if program.joined {
         match one_pipe(&mut command) {
             Ok(out) => both = Some(out),
-            Err(e) => return ended(End::NotStarted(format!("cannot create a pipe for its output: {e}"))),
+            Err(e) => {
+                return ended(End::NotStarted(format!(
+                    "cannot create a pipe for its output: {e}"
+                )));
+            }
         }
     }
     let mut child = match command.spawn() {
@@ -141,9 +167,20 @@ pub async fn follow(
     };
     // it holds the write ends of the pipe, which would stay open
     drop(command);
-    let leader = child.id().and_then(|id| i32::try_from(id).ok()).unwrap_or(0);
-    let mut family = Family { kin: Kin { leader, mark }, reaped: false, over: false };
-    let mut output = Output { out: child.stdout.take().or(both), err: child.stderr.take(), lines: Default::default() };
+    let leader = child
+        .id()
+        .and_then(|id| i32::try_from(id).ok())
+        .unwrap_or(0);
+    let mut family = Family {
+        kin: Kin { leader, mark },
+        reaped: false,
+        over: false,
+    };
+    let mut output = Output {
+        out: child.stdout.take().or(both),
+        err: child.stderr.take(),
+        lines: Default::default(),
+    };
 
     let status = loop {
         tokio::select! {
@@ -162,11 +199,21 @@ pub async fn follow(
                     output.leave_to(others);
                     Vec::new()
                 }
-                (false, None) => output.meanwhile(&mut hear, family.end(grace, stop, None)).await,
+                (false, None) => {
+                    output
+                        .meanwhile(&mut hear, family.end(grace, stop, None))
+                        .await
+                }
             };
             (how(status), leaked, left)
         }
-        None => (End::Stopped, Vec::new(), output.meanwhile(&mut hear, family.end(grace, stop, Some(&mut child))).await),
+        None => (
+            End::Stopped,
+            Vec::new(),
+            output
+                .meanwhile(&mut hear, family.end(grace, stop, Some(&mut child)))
+                .await,
+        ),
     };
     let _ = timeout(DRAIN, async {
         while output.is_open() {
@@ -188,7 +235,9 @@ fn one_pipe(command: &mut Command) -> std::io::Result<ChildStdout> {
 
 fn how(status: std::io::Result<ExitStatus>) -> End {
     match status {
-        Ok(status) => status.code().map_or_else(|| End::Signalled(status.signal().unwrap_or(0)), End::Exited),
+        Ok(status) => status
+            .code()
+            .map_or_else(|| End::Signalled(status.signal().unwrap_or(0)), End::Exited),
         // the exit status is lost: something else has reaped the process
         Err(e) => End::NotStarted(format!("its exit status could not be read: {e}")),
     }
@@ -217,7 +266,12 @@ impl Family {
     }
 
     /// Sends TERM and, after the grace period, KILL; also to the program itself if it still runs. Returns processes that survived.
-    async fn end(&mut self, grace: Duration, stop: &Stop, mut leader: Option<&mut Child>) -> Vec<String> {
+    async fn end(
+        &mut self,
+        grace: Duration,
+        stop: &Stop,
+        mut leader: Option<&mut Child>,
+    ) -> Vec<String> {
         for (signal, limit) in [(Signal::SIGTERM, grace), (Signal::SIGKILL, KILLED)] {
             let end = Instant::now() + limit;
             self.signal(signal);
@@ -287,14 +341,19 @@ impl Output {
             piece = piece(&mut self.err) => (Pipe::Err, piece),
         };
         match (pipe, piece) {
-            (_, Some(bytes)) => self.lines[usize::from(pipe == Pipe::Err)].feed(&bytes, |line, more| hear(pipe, line, more)),
+            (_, Some(bytes)) => self.lines[usize::from(pipe == Pipe::Err)]
+                .feed(&bytes, |line, more| hear(pipe, line, more)),
             (Pipe::Out, None) => self.out = None,
             (Pipe::Err, None) => self.err = None,
         }
     }
 
     /// Keeps reading while `work` runs: a full pipe would keep a process from ending.
-    async fn meanwhile<T>(&mut self, hear: &mut impl FnMut(Pipe, String, bool), work: impl Future<Output = T>) -> T {
+    async fn meanwhile<T>(
+        &mut self,
+        hear: &mut impl FnMut(Pipe, String, bool),
+        work: impl Future<Output = T>,
+    ) -> T {
         tokio::pin!(work);
         loop {
             tokio::select! {
@@ -327,7 +386,9 @@ impl Output {
 
 /// The next piece of a stream; `None` at its end. Never returns for a stream that was already closed.
 async fn piece(from: &mut Option<impl AsyncRead + Unpin>) -> Option<Vec<u8>> {
-    let Some(from) = from else { return std::future::pending().await };
+    let Some(from) = from else {
+        return std::future::pending().await;
+    };
     let mut bytes = vec![0; 16 * 1024];
     match from.read(&mut bytes).await {
         Ok(0) | Err(_) => None,

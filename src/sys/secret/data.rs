@@ -18,7 +18,9 @@ pub fn masked<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
     if secret_count == 0 {
         return None;
     }
-    serde_json::from_value(json).ok().or_else(|| mask_free_text(data, secret_count))
+    serde_json::from_value(json)
+        .ok()
+        .or_else(|| mask_free_text(data, secret_count))
 }
 
 /// Masks only where the type allows any text. A secret may by chance be part of a date, an address or the name of a variant.
@@ -64,7 +66,9 @@ fn mask_value(json: &mut Value, should_mask: &mut dyn FnMut() -> bool) {
             }
         }
         // YAML reads a password of digits as a number
-        Value::Number(number) if replace_known(&number.to_string()) == MASK && should_mask() => *json = MASK.into(),
+        Value::Number(number) if replace_known(&number.to_string()) == MASK && should_mask() => {
+            *json = MASK.into()
+        }
         Value::Array(items) => {
             for index in find_flag_values(items) {
                 if should_mask() {
@@ -80,7 +84,11 @@ fn mask_value(json: &mut Value, should_mask: &mut dyn FnMut() -> bool) {
                 mask_value(value, should_mask);
             }
 
-            let secret_keys: Vec<String> = map.keys().filter(|key| matches!(mask(key), Cow::Owned(_))).cloned().collect();
+            let secret_keys: Vec<String> = map
+                .keys()
+                .filter(|key| matches!(mask(key), Cow::Owned(_)))
+                .cloned()
+                .collect();
             for key in secret_keys.into_iter().filter(|_| should_mask()) {
                 let value = map.remove(&key).unwrap_or_default();
                 map.insert(mask(&key).into_owned(), value);
@@ -94,7 +102,9 @@ fn mask_value(json: &mut Value, should_mask: &mut dyn FnMut() -> bool) {
 fn find_flag_values(arguments: &[Value]) -> Vec<usize> {
     let mut indexes = Vec::new();
     for (index, pair) in arguments.windows(2).enumerate() {
-        let [Value::String(flag), Value::String(value)] = pair else { continue };
+        let [Value::String(flag), Value::String(value)] = pair else {
+            continue;
+        };
         let is_flag = flag.starts_with('-') && !flag.contains(['=', ' ']);
         if is_flag && is_secret_name(flag) && !value.starts_with('-') && !is_ordinary(value) {
             indexes.push(index + 1);
@@ -156,16 +166,22 @@ mod tests {
         let token = "nested.0123456789abcdef";
         let data = json!({"a": [{token: token}], "argv": ["--password", "after-flag-1", "secret", "my-object-1"]});
 
-        let expected = json!({"a": [{MASK: MASK}], "argv": ["--password", MASK, "secret", "my-object-1"]});
+        let expected =
+            json!({"a": [{MASK: MASK}], "argv": ["--password", MASK, "secret", "my-object-1"]});
         assert_eq!(masked(&data), Some(expected.clone()));
         assert_eq!(masked(&expected), None);
     }
 
     #[test]
     fn a_value_that_was_named_once_is_masked_without_its_name() {
-        remember_from(&json!({"env": {"DB_PASSWORD": 918_273_645}, "args": ["--api-key", "named-once-1"]}));
+        remember_from(
+            &json!({"env": {"DB_PASSWORD": 918_273_645}, "args": ["--api-key", "named-once-1"]}),
+        );
 
-        assert_eq!(mask_json(&json!([918_273_645, "x named-once-1"])), json!([MASK, "x [redacted]"]));
+        assert_eq!(
+            mask_json(&json!([918_273_645, "x named-once-1"])),
+            json!([MASK, "x [redacted]"])
+        );
     }
 
     #[test]
@@ -173,6 +189,9 @@ mod tests {
         let address = Ipv4Addr::new(192, 0, 2, 199);
         remember(&address.to_string());
 
-        assert_eq!(masked(&(address, address.to_string())), Some((address, MASK.to_owned())));
+        assert_eq!(
+            masked(&(address, address.to_string())),
+            Some((address, MASK.to_owned()))
+        );
     }
 }

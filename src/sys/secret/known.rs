@@ -18,7 +18,9 @@ const MIN_LINE_LENGTH: usize = 12;
 type Spellings = BTreeSet<(Reverse<usize>, String)>;
 
 static KNOWN: LazyLock<Mutex<Spellings>> = LazyLock::new(|| {
-    let secrets = env::all().into_iter().filter(|(name, _)| is_secret_variable(name));
+    let secrets = env::all()
+        .into_iter()
+        .filter(|(name, _)| is_secret_variable(name));
     Mutex::new(secrets.flat_map(|(_, value)| spellings(&value)).collect())
 });
 
@@ -51,10 +53,20 @@ fn spellings(value: &str) -> Spellings {
     ];
 
     // The first and last line of a PEM block must stay, so that other keys are still recognised.
-    let is_secret_line = |line: &&str| line.len() >= MIN_LINE_LENGTH && !line.starts_with("-----") && !is_ordinary(line);
-    all.extend(value.lines().map(str::trim).filter(is_secret_line).map(str::to_owned));
+    let is_secret_line = |line: &&str| {
+        line.len() >= MIN_LINE_LENGTH && !line.starts_with("-----") && !is_ordinary(line)
+    };
+    all.extend(
+        value
+            .lines()
+            .map(str::trim)
+            .filter(is_secret_line)
+            .map(str::to_owned),
+    );
 
-    all.into_iter().map(|spelling| (Reverse(spelling.len()), spelling)).collect()
+    all.into_iter()
+        .map(|spelling| (Reverse(spelling.len()), spelling))
+        .collect()
 }
 
 /// The text without known values.

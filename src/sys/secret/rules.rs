@@ -11,15 +11,46 @@ pub(super) const MIN_LENGTH: usize = 6;
 const MIN_WORD_LENGTH: usize = 8;
 
 /// A word with one of these endings names a secret: `API_TOKEN`, `PGPASSWORD`.
-const SECRET_ENDINGS: [&str; 8] = ["token", "password", "passwd", "passphrase", "secret", "apikey", "credential", "credentials"];
+const SECRET_ENDINGS: [&str; 8] = [
+    "token",
+    "password",
+    "passwd",
+    "passphrase",
+    "secret",
+    "apikey",
+    "credential",
+    "credentials",
+];
 /// These do so only at the end of a longer name of a variable: `MYSQL_PWD`, but not `PWD`.
 const SECRET_SUFFIXES: [&str; 5] = ["key", "pass", "pwd", "pat", "auth"];
 /// Keys that are secret wherever they are named: `certificateKey`, but not `topologyKey`.
-const SECRET_KEY_KINDS: [&str; 9] = ["api", "access", "secret", "private", "certificate", "client", "signing", "encryption", "ssh"];
+const SECRET_KEY_KINDS: [&str; 9] = [
+    "api",
+    "access",
+    "secret",
+    "private",
+    "certificate",
+    "client",
+    "signing",
+    "encryption",
+    "ssh",
+];
 /// A name that ends with one of these only describes a secret: `TOKEN_FILE`.
-const DESCRIPTIONS: [&str; 12] = ["file", "path", "dir", "url", "name", "id", "ttl", "type", "mode", "hash", "digest", "sha256"];
+const DESCRIPTIONS: [&str; 12] = [
+    "file", "path", "dir", "url", "name", "id", "ttl", "type", "mode", "hash", "digest", "sha256",
+];
 /// Each name of a secret contains one of these in lower case.
-pub(super) const NAME_HINTS: [&str; 9] = ["token", "pass", "secret", "key", "credential", "pwd", "_pat", "auth", "bearer"];
+pub(super) const NAME_HINTS: [&str; 9] = [
+    "token",
+    "pass",
+    "secret",
+    "key",
+    "credential",
+    "pwd",
+    "_pat",
+    "auth",
+    "bearer",
+];
 
 /// Masking these, alone or joined with `-`, would hide ordinary text.
 const COMMON_WORDS: &str = "true false none default enabled disabled required optional automatic token password secret file with without \
@@ -45,7 +76,12 @@ pub(super) fn is_secret_name(name: &str) -> bool {
     if is_in_capitals(name) {
         return is_secret_variable(name);
     }
-    ends_with_secret(&split_name(name).iter().map(String::as_str).collect::<Vec<_>>())
+    ends_with_secret(
+        &split_name(name)
+            .iter()
+            .map(String::as_str)
+            .collect::<Vec<_>>(),
+    )
 }
 
 pub(super) fn is_in_capitals(name: &str) -> bool {
@@ -77,32 +113,56 @@ fn split_name(name: &str) -> Vec<String> {
             spaced.push(' ');
         }
         follows_lower_case = c.is_ascii_lowercase();
-        spaced.push(if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { ' ' });
+        spaced.push(if c.is_ascii_alphanumeric() {
+            c.to_ascii_lowercase()
+        } else {
+            ' '
+        });
     }
 
-    let mut words: Vec<String> = spaced.split_whitespace().rev().take(MAX_WORDS).map(str::to_owned).collect();
+    let mut words: Vec<String> = spaced
+        .split_whitespace()
+        .rev()
+        .take(MAX_WORDS)
+        .map(str::to_owned)
+        .collect();
     words.reverse();
     words
 }
 
 /// Whether a value is left as it is, although it has the name of a secret.
 pub(super) fn is_ordinary(value: &str) -> bool {
-    let is_word = value.bytes().all(|byte| byte.is_ascii_alphabetic()) || value.bytes().all(|byte| byte.is_ascii_digit());
+    let is_word = value.bytes().all(|byte| byte.is_ascii_alphabetic())
+        || value.bytes().all(|byte| byte.is_ascii_digit());
     let is_short = value.len() < if is_word { MIN_WORD_LENGTH } else { MIN_LENGTH };
 
-    is_short || value.split('-').all(is_common_word) || is_path(value) || value.starts_with("sha256:") || value.contains(MASK)
+    is_short
+        || value.split('-').all(is_common_word)
+        || is_path(value)
+        || value.starts_with("sha256:")
+        || value.contains(MASK)
 }
 
 fn is_common_word(word: &str) -> bool {
-    word.parse::<u8>().is_ok() || COMMON_WORDS.split(' ').any(|common| common.eq_ignore_ascii_case(word))
+    word.parse::<u8>().is_ok()
+        || COMMON_WORDS
+            .split(' ')
+            .any(|common| common.eq_ignore_ascii_case(word))
 }
 
 fn is_path(value: &str) -> bool {
     // a secret in base64 may begin with a slash too
-    let is_absolute = value.starts_with('/') && (!value.contains(char::is_uppercase) || Path::new(value).exists());
-    let is_relative = ["./", "../", "~/"].iter().any(|start| value.starts_with(start));
+    let is_absolute = value.starts_with('/')
+        && (!value.contains(char::is_uppercase) || Path::new(value).exists());
+    let is_relative = ["./", "../", "~/"]
+        .iter()
+        .any(|start| value.starts_with(start));
 
-    is_absolute || is_relative || FILE_EXTENSIONS.iter().any(|extension| value.ends_with(extension))
+    is_absolute
+        || is_relative
+        || FILE_EXTENSIONS
+            .iter()
+            .any(|extension| value.ends_with(extension))
 }
 
 #[cfg(test)]
@@ -111,8 +171,7 @@ mod tests {
 
     #[test]
     fn a_variable_is_secret_by_its_name() {
-        let secret =
-            "API_TOKEN GITHUB_TOKEN MY_PASSWORD PGPASSWORD AWS_SECRET_ACCESS_KEY SECRET_KEY_BASE DB_PASS token certificateKey token2";
+        let secret = "API_TOKEN GITHUB_TOKEN MY_PASSWORD PGPASSWORD AWS_SECRET_ACCESS_KEY SECRET_KEY_BASE DB_PASS token certificateKey token2";
         for name in secret.split(' ') {
             assert!(is_secret_variable(name), "{name}");
         }
@@ -123,11 +182,28 @@ mod tests {
 
     #[test]
     fn short_and_common_values_and_paths_are_ordinary() {
-        for value in ["", "1", "true", "token", "file-with-token", "control-plane-2", "Password", "/run/token", "ca.key", "sha256:0123abcd"]
-        {
+        for value in [
+            "",
+            "1",
+            "true",
+            "token",
+            "file-with-token",
+            "control-plane-2",
+            "Password",
+            "/run/token",
+            "ca.key",
+            "sha256:0123abcd",
+        ] {
             assert!(is_ordinary(value), "{value}");
         }
-        for value in ["hunter2", "supersecret", "madeup-0123456789abcdef", "/wJalrXUtnFEMI/K7MDENG", "two words", "12345678"] {
+        for value in [
+            "hunter2",
+            "supersecret",
+            "madeup-0123456789abcdef",
+            "/wJalrXUtnFEMI/K7MDENG",
+            "two words",
+            "12345678",
+        ] {
             assert!(!is_ordinary(value), "{value}");
         }
     }

@@ -16,19 +16,28 @@ pub(super) fn mask_private_keys(text: &str) -> Option<String> {
     }
 
     // Without an end, the header is more likely mentioned than followed by a key, so later lines are kept unless they are base64.
-    let masked = if text.contains("-----END ") { mask_keys_in_line(text) } else { text.split_inclusive('\n').map(mask_key_line).collect() };
+    let masked = if text.contains("-----END ") {
+        mask_keys_in_line(text)
+    } else {
+        text.split_inclusive('\n').map(mask_key_line).collect()
+    };
     Some(masked).filter(|masked| masked != text)
 }
 
 fn mask_key_line(line: &str) -> String {
     let body = line.trim();
     let is_body = body.len() > BOOTSTRAP_TOKEN_LENGTH && body.chars().all(in_base64);
-    if is_body { line.replace(body, MASK) } else { mask_keys_in_line(line) }
+    if is_body {
+        line.replace(body, MASK)
+    } else {
+        mask_keys_in_line(line)
+    }
 }
 
 /// The text without words that are secrets; `None` if it has none.
 pub(super) fn mask_secret_words(text: &str) -> Option<String> {
-    if text.len() < BOOTSTRAP_TOKEN_LENGTH || !(text.contains('.') || text.contains(PEM_IN_BASE64)) {
+    if text.len() < BOOTSTRAP_TOKEN_LENGTH || !(text.contains('.') || text.contains(PEM_IN_BASE64))
+    {
         return None;
     }
     Some(mask_words(text)).filter(|masked| masked != text)
@@ -39,12 +48,16 @@ pub(crate) fn mask_keys_in_line(line: &str) -> String {
     let mut out = String::new();
     let mut rest = line;
     while let Some(begin) = rest.find("-----BEGIN ") {
-        let Some(name) = rest[begin + 11..].find("-----") else { break };
+        let Some(name) = rest[begin + 11..].find("-----") else {
+            break;
+        };
         let (head, body) = rest.split_at(begin + 11 + name + 5);
         out.push_str(head);
         rest = body;
         if head.ends_with("PRIVATE KEY-----") {
-            let end = body.find("-----END ").unwrap_or(body.trim_end_matches(['\n', '\r']).len());
+            let end = body
+                .find("-----END ")
+                .unwrap_or(body.trim_end_matches(['\n', '\r']).len());
             if end > 0 {
                 out.push_str(MASK);
             }
@@ -60,14 +73,18 @@ pub(crate) fn mask_words(line: &str) -> String {
     let mut out = String::with_capacity(line.len());
     for piece in line.split_inclusive(ends_word) {
         let word = piece.trim_end_matches(ends_word);
-        let is_web_token = |at: &usize| word[*at..].len() >= 40 && word[*at..].matches('.').count() >= 2;
-        let key = word.find(PEM_IN_BASE64).filter(|at| holds_key(&word[*at..]));
+        let is_web_token =
+            |at: &usize| word[*at..].len() >= 40 && word[*at..].matches('.').count() >= 2;
+        let key = word
+            .find(PEM_IN_BASE64)
+            .filter(|at| holds_key(&word[*at..]));
         let secret = if let Some(start) = key.or_else(|| word.find("eyJ").filter(is_web_token)) {
             Some(start..word.len())
         } else {
             // the letter of an escaped line feed or tab is not part of the word
             let skipped = usize::from(out.ends_with('\\') && word.starts_with(['n', 'r', 't']));
-            let start = bootstrap_token(word).or_else(|| Some(skipped + bootstrap_token(&word[skipped..])?));
+            let start = bootstrap_token(word)
+                .or_else(|| Some(skipped + bootstrap_token(&word[skipped..])?));
             start.map(|start| start..start + BOOTSTRAP_TOKEN_LENGTH)
         };
         match secret {
@@ -83,9 +100,13 @@ fn bootstrap_token(word: &str) -> Option<usize> {
     let lower = |b: &u8| b.is_ascii_lowercase() || b.is_ascii_digit();
     let bytes = word.as_bytes();
     let fits = |dot: usize| {
-        let (id, secret) = (bytes.get(dot.checked_sub(6)?..dot)?, bytes.get(dot + 1..dot + 17)?);
+        let (id, secret) = (
+            bytes.get(dot.checked_sub(6)?..dot)?,
+            bytes.get(dot + 1..dot + 17)?,
+        );
         let free = |b: Option<&u8>| b.is_none_or(|b| !lower(b));
-        let alone = free(dot.checked_sub(7).and_then(|at| bytes.get(at))) && free(bytes.get(dot + 17));
+        let alone =
+            free(dot.checked_sub(7).and_then(|at| bytes.get(at))) && free(bytes.get(dot + 17));
         (alone && id.iter().all(lower) && secret.iter().all(lower)).then_some(dot - 6)
     };
     word.match_indices('.').find_map(|(dot, _)| fits(dot))
@@ -93,8 +114,14 @@ fn bootstrap_token(word: &str) -> Option<usize> {
 
 /// Whether a PEM block in base64 contains a private key, according to its first line.
 fn holds_key(base64: &str) -> bool {
-    let run = base64.chars().take_while(|c| in_base64(*c)).take(48).count();
-    let start = STANDARD_NO_PAD.decode(&base64[..run / 4 * 4]).unwrap_or_default();
+    let run = base64
+        .chars()
+        .take_while(|c| in_base64(*c))
+        .take(48)
+        .count();
+    let start = STANDARD_NO_PAD
+        .decode(&base64[..run / 4 * 4])
+        .unwrap_or_default();
     let start = String::from_utf8_lossy(&start);
     // Certificates are harmless. If the first line is cut off too early to tell, it counts as a key.
     !start.contains("CERTIFICATE") && !start.contains("PUBLIC")

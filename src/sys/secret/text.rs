@@ -65,7 +65,11 @@ pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
     let mut position = 0;
     while let Some(offset) = text[position..].find(is_in_name) {
         let from_name = &text[position + offset..];
-        let (name, rest) = from_name.split_at(from_name.find(|c| !is_in_name(c)).unwrap_or(from_name.len()));
+        let (name, rest) = from_name.split_at(
+            from_name
+                .find(|c| !is_in_name(c))
+                .unwrap_or(from_name.len()),
+        );
         position = text.len() - rest.len();
 
         if let Some(value) = find_url_password(rest).or_else(|| find_value(name, rest)) {
@@ -78,7 +82,10 @@ pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
 
 /// A quick test that most texts fail.
 fn may_have_named_value(text: &str) -> bool {
-    if !text.bytes().any(|byte| matches!(byte, b'=' | b':' | b' ' | b'\t')) {
+    if !text
+        .bytes()
+        .any(|byte| matches!(byte, b'=' | b':' | b' ' | b'\t'))
+    {
         return false;
     }
     let lower_case = text.to_ascii_lowercase();
@@ -87,7 +94,10 @@ fn may_have_named_value(text: &str) -> bool {
 
 /// The password in `://user:password@host`.
 fn find_url_password(rest: &str) -> Option<Range<usize>> {
-    let authority = rest.strip_prefix("://")?.split(|c: char| c == '/' || c.is_whitespace() || QUOTES.contains(&c)).next()?;
+    let authority = rest
+        .strip_prefix("://")?
+        .split(|c: char| c == '/' || c.is_whitespace() || QUOTES.contains(&c))
+        .next()?;
     let (user, password) = authority.rsplit_once('@')?.0.split_once(':')?;
 
     let start = "://".len() + user.len() + 1;
@@ -103,22 +113,34 @@ fn find_value(name: &str, rest: &str) -> Option<Range<usize>> {
     let after_name = rest.trim_start_matches(['"', '\'', '\\']);
     let from_value = match after_name.strip_prefix('=') {
         Some(assigned) => assigned,
-        None => after_name.strip_prefix(':').unwrap_or(after_name).trim_start_matches([' ', '\t']),
+        None => after_name
+            .strip_prefix(':')
+            .unwrap_or(after_name)
+            .trim_start_matches([' ', '\t']),
     };
-    let separator = after_name[..after_name.len() - from_value.len()].chars().next()?;
+    let separator = after_name[..after_name.len() - from_value.len()]
+        .chars()
+        .next()?;
 
     let range = delimit_value(from_value)?;
     let value = &from_value[range.clone()];
     let is_secret = match separator {
         '=' => true,
         ':' => is_in_capitals(name) || rest.len() > after_name.len() || looks_random(value),
-        _ if name.starts_with('-') => looks_random(value) || !(value.starts_with('-') || is_lower_case_word(value)),
+        _ if name.starts_with('-') => {
+            looks_random(value) || !(value.starts_with('-') || is_lower_case_word(value))
+        }
         // a sentence, or the words of a case's name
-        _ => value.len() >= RANDOM_RUN && looks_random(value) && !value.trim_end_matches('=').contains('='),
+        _ => {
+            value.len() >= RANDOM_RUN
+                && looks_random(value)
+                && !value.trim_end_matches('=').contains('=')
+        }
     };
 
     let offset = rest.len() - from_value.len();
-    (is_secret && !is_placeholder(value) && !is_ordinary(value)).then_some(offset + range.start..offset + range.end)
+    (is_secret && !is_placeholder(value) && !is_ordinary(value))
+        .then_some(offset + range.start..offset + range.end)
 }
 
 /// The value at the beginning of a text, without its quotes.
@@ -130,7 +152,10 @@ fn delimit_value(text: &str) -> Option<Range<usize>> {
     };
 
     let start = text.len() - unescaped.len() + 1;
-    let value = text[start..].split([quote, '\n']).next()?.trim_end_matches('\\');
+    let value = text[start..]
+        .split([quote, '\n'])
+        .next()?
+        .trim_end_matches('\\');
     // In `'TOKEN=' x`, the quote ends a word.
     (!value.starts_with(char::is_whitespace)).then_some(start..start + value.len())
 }
@@ -141,13 +166,22 @@ fn is_placeholder(value: &str) -> bool {
 }
 
 fn is_lower_case_word(value: &str) -> bool {
-    value.trim_end_matches(['.', ':']).bytes().all(|byte| byte.is_ascii_lowercase())
+    value
+        .trim_end_matches(['.', ':'])
+        .bytes()
+        .all(|byte| byte.is_ascii_lowercase())
 }
 
 fn looks_random(value: &str) -> bool {
-    let is_mixed = |run: &str| run.contains(|c: char| c.is_ascii_digit()) && run.contains(|c: char| c.is_ascii_alphabetic());
-    let is_random = |run: &str| run.len() >= RANDOM_RUN || (run.len() >= RANDOM_MIXED_RUN && is_mixed(run));
-    value.split(|c: char| !c.is_ascii_alphanumeric()).any(is_random)
+    let is_mixed = |run: &str| {
+        run.contains(|c: char| c.is_ascii_digit())
+            && run.contains(|c: char| c.is_ascii_alphabetic())
+    };
+    let is_random =
+        |run: &str| run.len() >= RANDOM_RUN || (run.len() >= RANDOM_MIXED_RUN && is_mixed(run));
+    value
+        .split(|c: char| !c.is_ascii_alphanumeric())
+        .any(is_random)
 }
 
 #[cfg(test)]
@@ -170,7 +204,10 @@ mod tests {
             ("login --password § x", "by-name-4"),
             ("Authorization: Bearer §", "byname5byname5byname5"),
             ("https://user:§@proxy.example:3128/", "by-name-6"),
-            ("a: |\n  -----BEGIN PRIVATE KEY-----§-----END PRIVATE KEY-----\nb: c", "\n  AAAA\n  BBBB\n  "),
+            (
+                "a: |\n  -----BEGIN PRIVATE KEY-----§-----END PRIVATE KEY-----\nb: c",
+                "\n  AAAA\n  BBBB\n  ",
+            ),
         ] {
             let masked = template.replace('§', MASK);
             assert_eq!(mask(&template.replace('§', secret)), masked);

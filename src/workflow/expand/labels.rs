@@ -17,20 +17,30 @@ pub struct Labels {
 impl Labels {
     /// `look` finds the version of a release label: `v1.36.3` for `release/stable-1.36`.
     pub fn new(look: Look) -> Self {
-        Self { look, known: Arc::default() }
+        Self {
+            look,
+            known: Arc::default(),
+        }
     }
 
     /// The version of a label.
     pub(super) fn resolve(&self, label: &str) -> Result<String, String> {
         // Locked during the lookup, so that no label is looked up twice.
         let mut known = lock(&self.known);
-        known.entry(label.to_owned()).or_insert_with(|| (self.look)(label)).clone()
+        known
+            .entry(label.to_owned())
+            .or_insert_with(|| (self.look)(label))
+            .clone()
     }
 }
 
 impl Default for Labels {
     /// Every lookup fails.
     fn default() -> Self {
-        Self::new(|label| Err(format!("the release label {label} cannot be looked up here")))
+        Self::new(|label| {
+            Err(format!(
+                "the release label {label} cannot be looked up here"
+            ))
+        })
     }
 }

@@ -18,12 +18,20 @@ pub(crate) struct Raw {
 
 /// The scalars of a map by name; other values are reported when the types are read.
 pub(super) fn scalars(map: Option<&Node>) -> BTreeMap<String, Raw> {
-    let Some(Value::Map(entries)) = map.map(|node| &node.value) else { return BTreeMap::new() };
+    let Some(Value::Map(entries)) = map.map(|node| &node.value) else {
+        return BTreeMap::new();
+    };
     let scalar = |node: &Node| match &node.value {
-        Value::Scalar(text) => Some(Raw { text: text.text.clone(), place: Some(node.place) }),
+        Value::Scalar(text) => Some(Raw {
+            text: text.text.clone(),
+            place: Some(node.place),
+        }),
         _ => None,
     };
-    entries.iter().filter_map(|entry| Some((entry.key.clone(), scalar(&entry.node)?))).collect()
+    entries
+        .iter()
+        .filter_map(|entry| Some((entry.key.clone(), scalar(&entry.node)?)))
+        .collect()
 }
 
 /// Evaluates all vars and the file's environment, which may refer to each other in any order. The file's environment wins over the
@@ -37,9 +45,24 @@ pub(crate) fn resolve(
     problems: &mut Vec<Problem>,
 ) -> Values {
     let inherited = process.iter().filter(|(name, _)| !env.contains_key(*name));
-    let env_values = inherited.map(|(name, value)| (name.clone(), value.clone())).collect();
-    let values = Values { vars: BTreeMap::new(), env: env_values, labels: rules.0, unknown: rules.1 };
-    let mut resolver = Resolver { vars, env, process, sources, values, open: Vec::new(), problems };
+    let env_values = inherited
+        .map(|(name, value)| (name.clone(), value.clone()))
+        .collect();
+    let values = Values {
+        vars: BTreeMap::new(),
+        env: env_values,
+        labels: rules.0,
+        unknown: rules.1,
+    };
+    let mut resolver = Resolver {
+        vars,
+        env,
+        process,
+        sources,
+        values,
+        open: Vec::new(),
+        problems,
+    };
     for name in vars.keys() {
         resolver.resolve("vars", name);
     }
@@ -47,7 +70,13 @@ pub(crate) fn resolve(
         resolver.resolve("env", name);
     }
 
-    for (name, value) in resolver.values.vars.iter().chain(resolver.values.env.iter().filter(|(name, _)| env.contains_key(*name))) {
+    for (name, value) in resolver.values.vars.iter().chain(
+        resolver
+            .values
+            .env
+            .iter()
+            .filter(|(name, _)| env.contains_key(*name)),
+    ) {
         secret::remember_variable(name, value);
     }
     resolver.values
@@ -66,11 +95,19 @@ struct Resolver<'a> {
 
 impl Resolver<'_> {
     fn raw(&self, kind: &str, name: &str) -> Option<&Raw> {
-        if kind == "vars" { self.vars.get(name) } else { self.env.get(name) }
+        if kind == "vars" {
+            self.vars.get(name)
+        } else {
+            self.env.get(name)
+        }
     }
 
     fn values(&mut self, kind: &str) -> &mut BTreeMap<String, String> {
-        if kind == "vars" { &mut self.values.vars } else { &mut self.values.env }
+        if kind == "vars" {
+            &mut self.values.vars
+        } else {
+            &mut self.values.env
+        }
     }
 
     fn is_version_1(&self) -> bool {
@@ -78,7 +115,9 @@ impl Resolver<'_> {
     }
 
     fn resolve(&mut self, kind: &'static str, name: &str) {
-        let Some(Raw { text, place }) = self.raw(kind, name).cloned() else { return };
+        let Some(Raw { text, place }) = self.raw(kind, name).cloned() else {
+            return;
+        };
         if self.values(kind).contains_key(name) {
             return;
         }
@@ -86,12 +125,24 @@ impl Resolver<'_> {
             self.values(kind).insert(name.to_owned(), text);
             return;
         };
-        if let Some(from) = self.open.iter().position(|open| *open == (kind, name.to_owned())) {
-            let circle = self.open[from..].iter().map(|(kind, name)| shown(kind, name)).chain([shown(kind, name)]);
-            let what = format!("values refer to each other in a circle: {}", circle.collect::<Vec<_>>().join(" → "));
+        if let Some(from) = self
+            .open
+            .iter()
+            .position(|open| *open == (kind, name.to_owned()))
+        {
+            let circle = self.open[from..]
+                .iter()
+                .map(|(kind, name)| shown(kind, name))
+                .chain([shown(kind, name)]);
+            let what = format!(
+                "values refer to each other in a circle: {}",
+                circle.collect::<Vec<_>>().join(" → ")
+            );
             let mut problem = Problem::at(place, what);
             if kind == "env" && self.open.last() == Some(&(kind, name.to_owned())) {
-                problem = problem.help(format!("{name} refers to itself, but joinder's environment does not set it"));
+                problem = problem.help(format!(
+                    "{name} refers to itself, but joinder's environment does not set it"
+                ));
             }
             self.problems.push(problem);
             // set a value, so that values that refer to it are not reported too
@@ -106,8 +157,13 @@ impl Resolver<'_> {
         self.open.push((kind, name.to_owned()));
         // values from the process that hide those of the file for this text
         let mut own = BTreeMap::new();
-        for asked in template::names(&text).into_iter().filter(|asked| matches!(asked.kind, "vars" | "env")) {
-            let of_process = asked.kind == "env" && ((kind == "env" && asked.name == name) || (kind == "vars" && self.is_version_1()));
+        for asked in template::names(&text)
+            .into_iter()
+            .filter(|asked| matches!(asked.kind, "vars" | "env"))
+        {
+            let of_process = asked.kind == "env"
+                && ((kind == "env" && asked.name == name)
+                    || (kind == "vars" && self.is_version_1()));
             match self.process.get(&asked.name).filter(|_| of_process) {
                 Some(value) => drop(own.insert(asked.name, value.clone())),
                 None => self.resolve(asked.kind, &asked.name),
@@ -123,7 +179,12 @@ impl Resolver<'_> {
             values.env.extend(own);
             values
         });
-        let written = match template::expand(&text, place, here.as_ref().unwrap_or(&self.values), self.sources) {
+        let written = match template::expand(
+            &text,
+            place,
+            here.as_ref().unwrap_or(&self.values),
+            self.sources,
+        ) {
             Ok(text) => text,
             Err(all) => {
                 self.problems.extend(all);
@@ -136,7 +197,11 @@ impl Resolver<'_> {
 
 /// A name as written in templates; vars are shortened to their name.
 fn shown(kind: &str, name: &str) -> String {
-    if kind == "vars" { name.to_owned() } else { format!(".env.{name}") }
+    if kind == "vars" {
+        name.to_owned()
+    } else {
+        format!(".env.{name}")
+    }
 }
 
 #[cfg(test)]
@@ -144,24 +209,58 @@ mod tests {
     use super::*;
 
     fn resolved(vars: &[(&str, &str)]) -> (BTreeMap<String, String>, Vec<String>) {
-        let place = Some(Place { file: 0, start: 0, end: 0 });
-        let raw = vars.iter().map(|(name, text)| ((*name).to_owned(), Raw { text: (*text).to_owned(), place })).collect();
+        let place = Some(Place {
+            file: 0,
+            start: 0,
+            end: 0,
+        });
+        let raw = vars
+            .iter()
+            .map(|(name, text)| {
+                (
+                    (*name).to_owned(),
+                    Raw {
+                        text: (*text).to_owned(),
+                        place,
+                    },
+                )
+            })
+            .collect();
         let mut problems = Vec::new();
         let process = [("HOME".to_owned(), "/h".to_owned())].into();
-        let values = resolve(&raw, &BTreeMap::new(), &process, (Labels::default(), Unknown::default()), &Sources::default(), &mut problems);
+        let values = resolve(
+            &raw,
+            &BTreeMap::new(),
+            &process,
+            (Labels::default(), Unknown::default()),
+            &Sources::default(),
+            &mut problems,
+        );
         (values.vars, problems.into_iter().map(|p| p.what).collect())
     }
 
     #[test]
     fn vars_may_ask_for_later_ones() {
-        let (vars, problems) = resolved(&[("a", "{{ .vars.b }}{{ .vars.c }}"), ("b", "{{ .vars.c }}!"), ("c", "{{ .env.HOME }}")]);
+        let (vars, problems) = resolved(&[
+            ("a", "{{ .vars.b }}{{ .vars.c }}"),
+            ("b", "{{ .vars.c }}!"),
+            ("c", "{{ .env.HOME }}"),
+        ]);
         assert!(problems.is_empty(), "{problems:?}");
         assert_eq!((vars["a"].as_str(), vars["b"].as_str()), ("/h!/h", "/h!"));
     }
 
     #[test]
     fn a_circle_is_named_once() {
-        let (_, problems) = resolved(&[("a", "{{ .vars.b }}"), ("b", "{{ .vars.c }}"), ("c", "{{ .vars.a }}"), ("d", "{{ .vars.a }}")]);
-        assert_eq!(problems, ["values refer to each other in a circle: a → b → c → a"]);
+        let (_, problems) = resolved(&[
+            ("a", "{{ .vars.b }}"),
+            ("b", "{{ .vars.c }}"),
+            ("c", "{{ .vars.a }}"),
+            ("d", "{{ .vars.a }}"),
+        ]);
+        assert_eq!(
+            problems,
+            ["values refer to each other in a circle: a → b → c → a"]
+        );
     }
 }

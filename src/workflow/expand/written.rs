@@ -8,13 +8,25 @@ use crate::workflow::file::{Node, Problem, Sources, Style, Text, Value};
 pub(crate) const ARTIFACTS: &str = "{{ .env.ARTIFACTS }}";
 
 /// Evaluates a file's tree with the values of one case.
-pub(crate) fn written_out(whole: &Complete, values: &Values, sources: &Sources, problems: &mut Vec<Problem>) -> Node {
+pub(crate) fn written_out(
+    whole: &Complete,
+    values: &Values,
+    sources: &Sources,
+    problems: &mut Vec<Problem>,
+) -> Node {
     let mut root = whole.root.clone();
     let mut of_process = values.clone();
     if !whole.env.contains_key("ARTIFACTS") {
         of_process.env.insert("ARTIFACTS".into(), ARTIFACTS.into());
     }
-    for key in ["summary", "cluster", "load", "knownBad", "invariants", "tasks"] {
+    for key in [
+        "summary",
+        "cluster",
+        "load",
+        "knownBad",
+        "invariants",
+        "tasks",
+    ] {
         if let Some(node) = root.get_mut(key) {
             write_out(node, values, &of_process, sources, problems);
         }
@@ -24,7 +36,13 @@ pub(crate) fn written_out(whole: &Complete, values: &Values, sources: &Sources, 
 
 /// Evaluates all templates in a tree. The reader decides the type of the result: `"{{ .vars.n }}"` can be a number.
 /// `of_process`: the values for tasks that start a process, since only they can use the folder for artifacts.
-fn write_out(node: &mut Node, values: &Values, of_process: &Values, sources: &Sources, problems: &mut Vec<Problem>) {
+fn write_out(
+    node: &mut Node,
+    values: &Values,
+    of_process: &Values,
+    sources: &Sources,
+    problems: &mut Vec<Problem>,
+) {
     let place = node.place;
     match &mut node.value {
         Value::Scalar(Text { text, style }) => {
@@ -38,12 +56,20 @@ fn write_out(node: &mut Node, values: &Values, of_process: &Values, sources: &So
                 }
             }
         }
-        Value::List(items) => items.iter_mut().for_each(|item| write_out(item, values, of_process, sources, problems)),
+        Value::List(items) => items
+            .iter_mut()
+            .for_each(|item| write_out(item, values, of_process, sources, problems)),
         Value::Map(entries) => {
             let is_process = entries.iter().any(|entry| entry.key == "cmd");
             for entry in entries {
                 let is_own = is_process && ["cmd", "args", "dir"].contains(&entry.key.as_str());
-                write_out(&mut entry.node, if is_own { of_process } else { values }, of_process, sources, problems);
+                write_out(
+                    &mut entry.node,
+                    if is_own { of_process } else { values },
+                    of_process,
+                    sources,
+                    problems,
+                );
             }
         }
     }

@@ -46,9 +46,18 @@ pub(super) fn false_space(file: usize, text: &str) -> Option<Problem> {
     for line in text.split_inclusive('\n') {
         if let Some((offset, character, name)) = false_space_in(line) {
             let start = line_start + offset;
-            let place = Place { file, start, end: start + character.len_utf8() };
-            let problem =
-                Problem::at(place, format!("this is {name} (U+{:04X}), which YAML does not take for a space", u32::from(character)));
+            let place = Place {
+                file,
+                start,
+                end: start + character.len_utf8(),
+            };
+            let problem = Problem::at(
+                place,
+                format!(
+                    "this is {name} (U+{:04X}), which YAML does not take for a space",
+                    u32::from(character)
+                ),
+            );
             return Some(problem.help("replace each of them with an ordinary space"));
         }
         line_start += line.len();
@@ -58,10 +67,14 @@ pub(super) fn false_space(file: usize, text: &str) -> Option<Problem> {
 
 fn false_space_in(line: &str) -> Option<(usize, char, &'static str)> {
     let entry = line.trim_start_matches([' ', '-']);
-    let value = entry.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_.".contains(c)).strip_prefix(':');
+    let value = entry
+        .trim_start_matches(|c: char| c.is_ascii_alphanumeric() || "-_.".contains(c))
+        .strip_prefix(':');
 
     [Some(entry), value].into_iter().flatten().find_map(|rest| {
-        let (character, name) = FALSE_SPACES.into_iter().find(|(character, _)| rest.starts_with(*character))?;
+        let (character, name) = FALSE_SPACES
+            .into_iter()
+            .find(|(character, _)| rest.starts_with(*character))?;
         Some((line.len() - rest.len(), character, name))
     })
 }

@@ -26,12 +26,23 @@ pub(crate) fn decode<T: DeserializeOwned>(root: &Node, problems: &mut Vec<Proble
     // each mistake costs another reading; one that follows from another is not reported
     for _ in 0..2 * MAX_PROBLEMS {
         let misfit = match T::deserialize(De(&rest)) {
-            Ok(value) => return Read { value: Some(value), whole: left_out.is_empty() },
+            Ok(value) => {
+                return Read {
+                    value: Some(value),
+                    whole: left_out.is_empty(),
+                };
+            }
             Err(misfit) => misfit,
         };
         let (node, missing) = (misfit.leave_out, misfit.missing);
-        let is_left_out = |map: usize, key: &str| left_out.iter().any(|(from, left)| *from == map && (left == key || key == ONE_OF));
-        let follows = node.zip(missing).is_some_and(|(node, key)| is_left_out(node, key));
+        let is_left_out = |map: usize, key: &str| {
+            left_out
+                .iter()
+                .any(|(from, left)| *from == map && (left == key || key == ONE_OF))
+        };
+        let follows = node
+            .zip(missing)
+            .is_some_and(|(node, key)| is_left_out(node, key));
         if !follows {
             problems.extend(misfit.problem());
         }
@@ -39,11 +50,17 @@ pub(crate) fn decode<T: DeserializeOwned>(root: &Node, problems: &mut Vec<Proble
             break;
         }
         let Some(from) = node.and_then(|id| remove(rest.to_mut(), id)) else {
-            return Read { value: None, whole: false };
+            return Read {
+                value: None,
+                whole: false,
+            };
         };
         left_out.insert(from);
     }
-    Read { value: None, whole: false }
+    Read {
+        value: None,
+        whole: false,
+    }
 }
 
 /// Removes a node from its map or list; returns the id of the map or list, and the key.
@@ -60,7 +77,9 @@ fn remove(node: &mut Node, id: usize) -> Option<(usize, String)> {
         },
         Value::Map(entries) => match entries.iter().position(|entry| entry.node.id == id) {
             Some(at) => Some((own, entries.remove(at).key)),
-            None => entries.iter_mut().find_map(|entry| remove(&mut entry.node, id)),
+            None => entries
+                .iter_mut()
+                .find_map(|entry| remove(&mut entry.node, id)),
         },
     }
 }

@@ -58,7 +58,14 @@ pub(super) struct Misfit {
 
 impl Misfit {
     fn new(what: String) -> Self {
-        Self { place: None, leave_out: None, missing: None, reported: false, what, help: None }
+        Self {
+            place: None,
+            leave_out: None,
+            missing: None,
+            reported: false,
+            what,
+            help: None,
+        }
     }
 
     fn help(mut self, help: impl Into<String>) -> Self {
@@ -76,7 +83,11 @@ impl Misfit {
 
     /// The problem to report, if any.
     pub(super) fn problem(self) -> Option<Problem> {
-        (!self.reported).then_some(Problem { place: self.place, what: self.what, help: self.help })
+        (!self.reported).then_some(Problem {
+            place: self.place,
+            what: self.what,
+            help: self.help,
+        })
     }
 
     fn unknown_key(key: &str, known: &[&'static str]) -> Self {
@@ -120,12 +131,22 @@ impl de::Error for Misfit {
             Unexpected::UnitVariant => "a single word".to_owned(),
             _ => "something else".to_owned(),
         };
-        Self::new(format!("expected {}, found {seen}", plain_words(&wanted.to_string())))
+        Self::new(format!(
+            "expected {}, found {seen}",
+            plain_words(&wanted.to_string())
+        ))
     }
 
     fn invalid_value(seen: Unexpected<'_>, wanted: &dyn Expected) -> Self {
-        let seen = if let Unexpected::Unsigned(number) = seen { number.to_string() } else { seen.to_string() };
-        Self::new(format!("expected {}, found {seen}", plain_words(&wanted.to_string())))
+        let seen = if let Unexpected::Unsigned(number) = seen {
+            number.to_string()
+        } else {
+            seen.to_string()
+        };
+        Self::new(format!(
+            "expected {}, found {seen}",
+            plain_words(&wanted.to_string())
+        ))
     }
 
     fn unknown_field(field: &str, known: &'static [&'static str]) -> Self {
@@ -134,14 +155,19 @@ impl de::Error for Misfit {
 
     fn unknown_variant(variant: &str, known: &'static [&'static str]) -> Self {
         let all = format!("valid values: {}", known.join(", "));
-        Self::new(format!("{variant:?} is not a valid value")).help(match suggestion(variant, known.iter().copied()) {
-            Some(meant) => format!("did you mean {meant:?}? {all}"),
-            None => all,
-        })
+        Self::new(format!("{variant:?} is not a valid value")).help(
+            match suggestion(variant, known.iter().copied()) {
+                Some(meant) => format!("did you mean {meant:?}? {all}"),
+                None => all,
+            },
+        )
     }
 
     fn missing_field(field: &'static str) -> Self {
-        Self { missing: Some(field), ..Self::new(format!("the key `{field}` is missing")) }
+        Self {
+            missing: Some(field),
+            ..Self::new(format!("the key `{field}` is missing"))
+        }
     }
 }
 
@@ -166,8 +192,13 @@ impl<'a> De<'a> {
     /// The scalar, or an error if this is something else.
     fn scalar(&self, wanted: &dyn Expected) -> Result<&'a Text, Misfit> {
         Err(match &self.0.value {
-            Value::Scalar(text) if text.is_null() => de::Error::invalid_type(Unexpected::Unit, wanted),
-            Value::Scalar(text) if text.style == Style::Broken => Misfit { reported: true, ..Misfit::new(String::new()) },
+            Value::Scalar(text) if text.is_null() => {
+                de::Error::invalid_type(Unexpected::Unit, wanted)
+            }
+            Value::Scalar(text) if text.style == Style::Broken => Misfit {
+                reported: true,
+                ..Misfit::new(String::new())
+            },
             Value::Scalar(text) => return Ok(text),
             Value::List(_) => de::Error::invalid_type(Unexpected::Seq, wanted),
             Value::Map(_) => de::Error::invalid_type(Unexpected::Map, wanted),
@@ -178,9 +209,16 @@ impl<'a> De<'a> {
     fn number(&self, wanted: &'static str, most: u64) -> Result<u64, Misfit> {
         let text = self.scalar(&wanted)?;
         if text.style == Style::Quoted {
-            return Err(Misfit::new(format!("expected {wanted}, found the text {:?}", text.text)).help("remove the quotes"));
+            return Err(
+                Misfit::new(format!("expected {wanted}, found the text {:?}", text.text))
+                    .help("remove the quotes"),
+            );
         }
-        let read = if text.text.bytes().all(|b| b.is_ascii_digit()) { text.text.parse().ok().filter(|n| *n <= most) } else { None };
+        let read = if text.text.bytes().all(|b| b.is_ascii_digit()) {
+            text.text.parse().ok().filter(|n| *n <= most)
+        } else {
+            None
+        };
         read.ok_or_else(|| de::Error::invalid_type(Unexpected::Str(&text.text), &wanted))
     }
 
@@ -203,7 +241,9 @@ impl<'de> de::Deserializer<'de> for De<'_> {
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
         let read = match &self.0.value {
-            Value::Scalar(_) => self.scalar(&visitor).and_then(|text| visitor.visit_str(&text.text)),
+            Value::Scalar(_) => self
+                .scalar(&visitor)
+                .and_then(|text| visitor.visit_str(&text.text)),
             Value::List(items) => visitor.visit_seq(Items(items.iter())),
             Value::Map(entries) => visitor.visit_map(Part::of(self.0, entries).keys(&[])),
         };
@@ -211,12 +251,18 @@ impl<'de> de::Deserializer<'de> for De<'_> {
     }
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
-        let read = self.scalar(&"true or false").and_then(|text| match (text.style != Style::Quoted, text.text.as_str()) {
-            (true, "true" | "True" | "TRUE") => Ok(true),
-            (true, "false" | "False" | "FALSE") => Ok(false),
-            (plain, word) => {
-                let misfit = Misfit::new(format!("expected true or false, found {word:?}"));
-                Err(if plain { misfit } else { misfit.help("remove the quotes") })
+        let read = self.scalar(&"true or false").and_then(|text| {
+            match (text.style != Style::Quoted, text.text.as_str()) {
+                (true, "true" | "True" | "TRUE") => Ok(true),
+                (true, "false" | "False" | "FALSE") => Ok(false),
+                (plain, word) => {
+                    let misfit = Misfit::new(format!("expected true or false, found {word:?}"));
+                    Err(if plain {
+                        misfit
+                    } else {
+                        misfit.help("remove the quotes")
+                    })
+                }
             }
         });
         visitor.visit_bool(self.near(read)?)
@@ -233,29 +279,63 @@ impl<'de> de::Deserializer<'de> for De<'_> {
         visitor.visit_some(self)
     }
 
-    fn deserialize_struct<V: Visitor<'de>>(self, _: &'static str, fields: &'static [&'static str], visitor: V) -> Result<V::Value, Misfit> {
-        let wanted = if fields.is_empty() { "a map".to_owned() } else { format!("a map of {}", without_one_of(fields).join(", ")) };
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Misfit> {
+        let wanted = if fields.is_empty() {
+            "a map".to_owned()
+        } else {
+            format!("a map of {}", without_one_of(fields).join(", "))
+        };
         let misfit: Misfit = match &self.0.value {
-            Value::Map(entries) => return self.near(visitor.visit_map(Part::of(self.0, entries).keys(fields))),
+            Value::Map(entries) => {
+                return self.near(visitor.visit_map(Part::of(self.0, entries).keys(fields)));
+            }
             // `init:` means `init: {}`
-            Value::Scalar(text) if text.is_null() => return self.near(visitor.visit_map(Part::of(self.0, &[]).keys(fields))),
-            Value::Scalar(_) => de::Error::invalid_type(Unexpected::Str(&self.near(self.scalar(&visitor))?.text), &wanted.as_str()),
+            Value::Scalar(text) if text.is_null() => {
+                return self.near(visitor.visit_map(Part::of(self.0, &[]).keys(fields)));
+            }
+            Value::Scalar(_) => de::Error::invalid_type(
+                Unexpected::Str(&self.near(self.scalar(&visitor))?.text),
+                &wanted.as_str(),
+            ),
             Value::List(_) => de::Error::invalid_type(Unexpected::Seq, &wanted.as_str()),
         };
         // reading an empty map is the only way to learn the keys of the enum in `ONE_OF`
-        let one_of = visitor.visit_map(Part::of(self.0, &[]).keys(fields)).err().filter(|empty| empty.missing == Some(ONE_OF));
-        self.near(Err(if let Some(empty) = one_of { misfit.help(empty.what) } else { misfit }))
+        let one_of = visitor
+            .visit_map(Part::of(self.0, &[]).keys(fields))
+            .err()
+            .filter(|empty| empty.missing == Some(ONE_OF));
+        self.near(Err(if let Some(empty) = one_of {
+            misfit.help(empty.what)
+        } else {
+            misfit
+        }))
     }
 
     /// A single word, or a map with exactly one key.
-    fn deserialize_enum<V: Visitor<'de>>(self, name: &'static str, keys: &'static [&'static str], visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        keys: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Misfit> {
         self.near(match &self.0.value {
             Value::Map(entries) => Part::of(self.0, entries).deserialize_enum(name, keys, visitor),
-            _ => self.scalar(&"a word").and_then(|text| visitor.visit_enum(StrDeserializer::<Misfit>::new(&text.text))),
+            _ => self
+                .scalar(&"a word")
+                .and_then(|text| visitor.visit_enum(StrDeserializer::<Misfit>::new(&text.text))),
         })
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Misfit> {
         visitor.visit_newtype_struct(self)
     }
 
@@ -287,15 +367,33 @@ struct Part<'a> {
 
 impl<'a> Part<'a> {
     fn of(map: &'a Node, entries: &'a [Entry]) -> Self {
-        Self { map, entries: entries.iter().collect(), others: &[] }
+        Self {
+            map,
+            entries: entries.iter().collect(),
+            others: &[],
+        }
     }
 
     /// The entries for the fields of a type. If one of the fields is [`ONE_OF`], it comes last, with the entries that no other field takes.
     fn keys(self, fields: &'static [&'static str]) -> Entries<'a> {
         let one_of = fields.contains(&ONE_OF);
-        let (own, rest): (Vec<_>, Vec<_>) = self.entries.into_iter().partition(|entry| !one_of || fields.contains(&entry.key.as_str()));
-        let part = one_of.then_some((ONE_OF, Part { map: self.map, entries: rest, others: fields }));
-        Entries { rest: own.into_iter(), next: None, part }
+        let (own, rest): (Vec<_>, Vec<_>) = self
+            .entries
+            .into_iter()
+            .partition(|entry| !one_of || fields.contains(&entry.key.as_str()));
+        let part = one_of.then_some((
+            ONE_OF,
+            Part {
+                map: self.map,
+                entries: rest,
+                others: fields,
+            },
+        ));
+        Entries {
+            rest: own.into_iter(),
+            next: None,
+            part,
+        }
     }
 }
 
@@ -307,14 +405,27 @@ impl<'de> de::Deserializer<'de> for Part<'_> {
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Misfit> {
-        if self.entries.is_empty() { visitor.visit_none() } else { visitor.visit_some(self) }
+        if self.entries.is_empty() {
+            visitor.visit_none()
+        } else {
+            visitor.visit_some(self)
+        }
     }
 
-    fn deserialize_enum<V: Visitor<'de>>(self, _: &'static str, keys: &'static [&'static str], visitor: V) -> Result<V::Value, Misfit> {
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        keys: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Misfit> {
         // `args` and `dir` stand next to `cmd`, and belong to it
         let cmd = self.entries.iter().any(|entry| entry.key == "cmd");
-        let own: Vec<&Entry> =
-            self.entries.iter().copied().filter(|entry| !(cmd && matches!(entry.key.as_str(), "args" | "dir"))).collect();
+        let own: Vec<&Entry> = self
+            .entries
+            .iter()
+            .copied()
+            .filter(|entry| !(cmd && matches!(entry.key.as_str(), "args" | "dir")))
+            .collect();
         if let Some(unknown) = own.iter().find(|entry| !keys.contains(&entry.key.as_str())) {
             let known = [without_one_of(self.others), keys.to_vec()].concat();
             return Err(Misfit::unknown_key(&unknown.key, &known).about(&unknown.node, unknown.at));
@@ -322,13 +433,30 @@ impl<'de> de::Deserializer<'de> for Part<'_> {
         let entries = match own[..] {
             [] => {
                 let what = format!("one of these keys is required: {}", keys.join(", "));
-                return Err(Misfit { missing: Some(ONE_OF), ..Misfit::new(what) }.about(self.map, self.map.place));
+                return Err(Misfit {
+                    missing: Some(ONE_OF),
+                    ..Misfit::new(what)
+                }
+                .about(self.map, self.map.place));
             }
-            [_] if cmd => Entries { rest: Vec::new().into_iter(), next: None, part: Some(("cmd", self)) },
-            [only] => Entries { rest: vec![only].into_iter(), next: None, part: None },
+            [_] if cmd => Entries {
+                rest: Vec::new().into_iter(),
+                next: None,
+                part: Some(("cmd", self)),
+            },
+            [only] => Entries {
+                rest: vec![only].into_iter(),
+                next: None,
+                part: None,
+            },
             [first, second, ..] => {
-                let misfit = Misfit::new(format!("`{}` and `{}` cannot be combined", first.key, second.key));
-                return Err(misfit.help("keep one of them, and make another task for the other").about(&second.node, second.at));
+                let misfit = Misfit::new(format!(
+                    "`{}` and `{}` cannot be combined",
+                    first.key, second.key
+                ));
+                return Err(misfit
+                    .help("keep one of them, and make another task for the other")
+                    .about(&second.node, second.at));
             }
         };
         visitor.visit_enum(MapAccessDeserializer::new(entries))
@@ -345,8 +473,17 @@ struct Items<'a>(std::slice::Iter<'a, Node>);
 impl<'de> de::SeqAccess<'de> for Items<'_> {
     type Error = Misfit;
 
-    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Misfit> {
-        self.0.next().map(|node| seed.deserialize(De(node)).map_err(|misfit| misfit.about(node, node.place))).transpose()
+    fn next_element_seed<T: DeserializeSeed<'de>>(
+        &mut self,
+        seed: T,
+    ) -> Result<Option<T::Value>, Misfit> {
+        self.0
+            .next()
+            .map(|node| {
+                seed.deserialize(De(node))
+                    .map_err(|misfit| misfit.about(node, node.place))
+            })
+            .transpose()
     }
 }
 
@@ -360,21 +497,42 @@ struct Entries<'a> {
 impl<'de> de::MapAccess<'de> for Entries<'_> {
     type Error = Misfit;
 
-    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, Misfit> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(
+        &mut self,
+        seed: K,
+    ) -> Result<Option<K::Value>, Misfit> {
         self.next = self.rest.next();
-        let Some(key) = self.next.map(|entry| entry.key.as_str()).or(self.part.as_ref().map(|(key, _)| *key)) else { return Ok(None) };
+        let Some(key) = self
+            .next
+            .map(|entry| entry.key.as_str())
+            .or(self.part.as_ref().map(|(key, _)| *key))
+        else {
+            return Ok(None);
+        };
         let key: StrDeserializer<'_, Misfit> = key.into_deserializer();
         let read = seed.deserialize(key);
-        read.map(Some).map_err(|misfit| if let Some(entry) = self.next { misfit.about(&entry.node, entry.at) } else { misfit })
+        read.map(Some).map_err(|misfit| {
+            if let Some(entry) = self.next {
+                misfit.about(&entry.node, entry.at)
+            } else {
+                misfit
+            }
+        })
     }
 
     fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Misfit> {
         if let Some(entry) = self.next.take() {
             // a value that is refused after it was read, such as a duration without unit, has no position yet
-            return seed.deserialize(De(&entry.node)).map_err(|misfit| misfit.about(&entry.node, entry.node.place));
+            return seed
+                .deserialize(De(&entry.node))
+                .map_err(|misfit| misfit.about(&entry.node, entry.node.place));
         }
-        let (_, part) = self.part.take().ok_or_else(|| de::Error::custom("a value without a key"))?;
+        let (_, part) = self
+            .part
+            .take()
+            .ok_or_else(|| de::Error::custom("a value without a key"))?;
         let map = part.map;
-        seed.deserialize(part).map_err(|misfit| misfit.about(map, map.place))
+        seed.deserialize(part)
+            .map_err(|misfit| misfit.about(map, map.place))
     }
 }

@@ -20,8 +20,14 @@ impl<'a> Findings<'a> {
     }
 
     /// Reports an error at a path, with advice.
-    pub(crate) fn wrong_with(&mut self, path: &Path, what: impl Into<String>, help: impl Into<String>) {
-        self.problems.push(Problem::at(self.root.find(path), what).help(help));
+    pub(crate) fn wrong_with(
+        &mut self,
+        path: &Path,
+        what: impl Into<String>,
+        help: impl Into<String>,
+    ) {
+        self.problems
+            .push(Problem::at(self.root.find(path), what).help(help));
     }
 
     /// Whether the value at a path comes from an imported file.

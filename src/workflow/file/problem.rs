@@ -13,12 +13,20 @@ pub(crate) struct Problem {
 impl Problem {
     /// An error at a position.
     pub(crate) fn at(place: Place, what: impl Into<String>) -> Self {
-        Self { place: Some(place), what: what.into(), help: None }
+        Self {
+            place: Some(place),
+            what: what.into(),
+            help: None,
+        }
     }
 
     /// An error without a position.
     pub(crate) fn of(what: impl Into<String>) -> Self {
-        Self { place: None, what: what.into(), help: None }
+        Self {
+            place: None,
+            what: what.into(),
+            help: None,
+        }
     }
 
     /// Adds advice.
@@ -34,9 +42,16 @@ pub fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> O
     let lower = word.to_lowercase();
     let close = |other: &str| {
         let other = other.to_lowercase();
-        if other == lower { 2.0 } else { strsim::jaro_winkler(&other, &lower) }
+        if other == lower {
+            2.0
+        } else {
+            strsim::jaro_winkler(&other, &lower)
+        }
     };
-    let best = known.into_iter().map(|other| (close(other), other)).max_by(|a, b| a.0.total_cmp(&b.0))?;
+    let best = known
+        .into_iter()
+        .map(|other| (close(other), other))
+        .max_by(|a, b| a.0.total_cmp(&b.0))?;
     (best.0 > 0.8).then_some(best.1)
 }
 

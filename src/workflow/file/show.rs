@@ -28,7 +28,11 @@ impl Problems {
         all.sort_by_key(|problem| problem.place);
         all.dedup();
         all.truncate(MAX_PROBLEMS);
-        Self { sources, all, partial }
+        Self {
+            sources,
+            all,
+            partial,
+        }
     }
 
     /// Number of errors.
@@ -54,7 +58,9 @@ impl fmt::Display for Problems {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut different: Vec<(&Problem, Vec<Place>)> = Vec::new();
         for problem in &self.all {
-            let same = different.iter_mut().find(|(first, _)| first.what == problem.what && first.help == problem.help);
+            let same = different
+                .iter_mut()
+                .find(|(first, _)| first.what == problem.what && first.help == problem.help);
             match (same, problem.place) {
                 (Some((_, also)), Some(place)) => also.push(place),
                 (Some(_), None) => {}
@@ -71,7 +77,10 @@ impl fmt::Display for Problems {
             write!(f, "\n\n… and {} more", different.len() - MOST_SHOWN)?;
         }
         if self.all.len() >= MAX_PROBLEMS {
-            write!(f, "\n\nFix these first: after {MAX_PROBLEMS} mistakes, the rest is not checked.")?;
+            write!(
+                f,
+                "\n\nFix these first: after {MAX_PROBLEMS} mistakes, the rest is not checked."
+            )?;
         } else if self.partial {
             f.write_str("\n\nFix this first: checks across tasks were skipped and may find more.")?;
         }
@@ -85,7 +94,9 @@ fn render(sources: &Sources, problem: &Problem, also: &[Place]) -> String {
         None => annotate_snippets::Group::with_title(title),
         Some(place) => {
             let (name, text) = sources.get(place.file);
-            let snippet = Snippet::source(text).path(name).annotation(AnnotationKind::Primary.span(place.start..place.end));
+            let snippet = Snippet::source(text)
+                .path(name)
+                .annotation(AnnotationKind::Primary.span(place.start..place.end));
             title.element(snippet)
         }
     };
@@ -104,10 +115,18 @@ fn places(sources: &Sources, also: &[Place]) -> Option<String> {
         let (name, text) = sources.get(place.file);
         let before = &text[..place.start];
         let line = before.rsplit('\n').next().unwrap_or_default();
-        format!("{name}:{}:{}", before.matches('\n').count() + 1, line.chars().count() + 1)
+        format!(
+            "{name}:{}:{}",
+            before.matches('\n').count() + 1,
+            line.chars().count() + 1
+        )
     });
     let shown: Vec<String> = shown.collect();
     let more = also.len() - shown.len();
-    let more = if more > 0 { format!(" and {more} more") } else { String::new() };
+    let more = if more > 0 {
+        format!(" and {more} more")
+    } else {
+        String::new()
+    };
     (!shown.is_empty()).then(|| format!("also at {}{more}", shown.join(", ")))
 }

@@ -26,7 +26,11 @@ pub(crate) struct Sources {
 impl Sources {
     /// A file's name as written by the user, and its text.
     pub(crate) fn get(&self, file: usize) -> (String, &str) {
-        self.files.get(file).map_or_else(Default::default, |(path, text)| (path.display().to_string(), text.as_str()))
+        self.files
+            .get(file)
+            .map_or_else(Default::default, |(path, text)| {
+                (path.display().to_string(), text.as_str())
+            })
     }
 
     /// As in `w.yaml:3`.
@@ -37,12 +41,20 @@ impl Sources {
 
     /// The first false space in any file. It explains mistakes that seem to be elsewhere.
     pub(super) fn false_space(&self) -> Option<Problem> {
-        self.files.iter().enumerate().find_map(|(file, (_, text))| super::advice::false_space(file, text))
+        self.files
+            .iter()
+            .enumerate()
+            .find_map(|(file, (_, text))| super::advice::false_space(file, text))
     }
 
     /// Counts the result of a template, and checks the limit for all of them.
     pub(crate) fn add_template_output(&self, bytes: usize, place: Place) -> Result<(), Problem> {
-        TEMPLATE_OUTPUT.check(self.template_output_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes, place)
+        TEMPLATE_OUTPUT.check(
+            self.template_output_bytes
+                .fetch_add(bytes, Ordering::Relaxed)
+                + bytes,
+            place,
+        )
     }
 
     /// Reads the file `name`, which `file` imports; `above` are `file` and those that import it. Also returns its path.
@@ -61,9 +73,20 @@ impl Sources {
         let target = file.parent().unwrap_or(Path::new("")).join(name);
         let real = target.canonicalize().unwrap_or_else(|_| target.clone());
         let refused = if let Some(from) = above.iter().position(|open| *open == real) {
-            let short = |path: &PathBuf| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+            let short = |path: &PathBuf| {
+                path.file_name()
+                    .unwrap_or_default()
+                    .to_string_lossy()
+                    .into_owned()
+            };
             let circle: Vec<String> = above[from..].iter().chain([&real]).map(short).collect();
-            Problem::at(place, format!("files import each other in a circle: {}", circle.join(" → ")))
+            Problem::at(
+                place,
+                format!(
+                    "files import each other in a circle: {}",
+                    circle.join(" → ")
+                ),
+            )
         } else if let Err(problem) = IMPORT_DEPTH.check(above.len(), place) {
             problem
         } else if let Err(problem) = IMPORTS.check(self.files.len(), place) {
@@ -73,10 +96,20 @@ impl Sources {
             let problem = Problem::at(place, format!("cannot import {}: {e}", target.display()));
             problem.help("the path is relative to the folder of the importing file")
         } else {
-            match read(&target).and_then(|text| Ok(self.parse(&target, &text)?.read_as(dialect, &text, problems))) {
+            match read(&target).and_then(|text| {
+                Ok(self
+                    .parse(&target, &text)?
+                    .read_as(dialect, &text, problems))
+            }) {
                 Ok(root) => return Some((target, root)),
-                Err(problem) if self.is_full => Problem { place: Some(place), ..problem },
-                Err(problem) => Problem { place: problem.place.or(Some(place)), ..problem },
+                Err(problem) if self.is_full => Problem {
+                    place: Some(place),
+                    ..problem
+                },
+                Err(problem) => Problem {
+                    place: problem.place.or(Some(place)),
+                    ..problem
+                },
             }
         };
         problems.push(refused);
@@ -91,7 +124,10 @@ impl Sources {
         let file = self.files.len();
         self.files.push((path.to_owned(), text.to_owned()));
         if text.trim_start_matches('\u{feff}').trim().is_empty() {
-            return Err(Problem::of(format!("{} is not a workflow: it is empty", path.display())));
+            return Err(Problem::of(format!(
+                "{} is not a workflow: it is empty",
+                path.display()
+            )));
         }
         let first_id = self.next_id;
         // ids are unique across files: a file has fewer values than bytes
@@ -99,7 +135,14 @@ impl Sources {
         self.amount.bytes += text.len();
 
         let parsed = EXPANDED_SIZE
-            .check(self.amount.bytes, Place { file, start: 0, end: 0 })
+            .check(
+                self.amount.bytes,
+                Place {
+                    file,
+                    start: 0,
+                    end: 0,
+                },
+            )
             .and_then(|()| tree::parse(file, text, first_id, &mut self.amount));
         self.is_full |= self.amount.is_above_limits();
         parsed
@@ -112,10 +155,14 @@ pub(crate) fn read(path: &Path) -> Result<String, Problem> {
     if !input::is_pipe(path) {
         match std::fs::metadata(path) {
             Err(e) if e.kind() == ErrorKind::NotFound => {
-                return example(path).map_err(|hint| Problem::of(format!("cannot read workflow {file}: {e}")).help(hint));
+                return example(path).map_err(|hint| {
+                    Problem::of(format!("cannot read workflow {file}: {e}")).help(hint)
+                });
             }
             Ok(found) if found.is_dir() => return Err(not_a_workflow(path, "it is a folder")),
-            Ok(found) if !found.is_file() => return Err(not_a_workflow(path, "it is not a regular file")),
+            Ok(found) if !found.is_file() => {
+                return Err(not_a_workflow(path, "it is not a regular file"));
+            }
             _ => {}
         }
     }
@@ -145,7 +192,13 @@ mod tests {
         // a device: with a FIFO, a failing test would block
         std::os::unix::fs::symlink("/dev/null", &path).expect("linked");
         let refused = read(&path).expect_err("a device");
-        assert_eq!(refused.what, format!("{} is not a workflow: it is not a regular file", path.display()));
+        assert_eq!(
+            refused.what,
+            format!(
+                "{} is not a workflow: it is not a regular file",
+                path.display()
+            )
+        );
     }
 
     #[test]
@@ -154,7 +207,10 @@ mod tests {
             let (reader, mut writer) = std::io::pipe().expect("a pipe");
             writer.write_all(b"version: 2").expect("written");
             drop(writer);
-            assert_eq!(read(Path::new(&format!("{dir}/{}", reader.as_raw_fd()))).expect("read"), "version: 2");
+            assert_eq!(
+                read(Path::new(&format!("{dir}/{}", reader.as_raw_fd()))).expect("read"),
+                "version: 2"
+            );
         }
     }
 }

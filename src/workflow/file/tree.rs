@@ -80,7 +80,8 @@ pub(crate) enum Style {
 impl Text {
     /// Whether there is no value.
     pub(crate) fn is_null(&self) -> bool {
-        self.style == Style::Plain && matches!(self.text.as_str(), "" | "~" | "null" | "Null" | "NULL")
+        self.style == Style::Plain
+            && matches!(self.text.as_str(), "" | "~" | "null" | "Null" | "NULL")
     }
 }
 
@@ -128,13 +129,22 @@ impl Node {
 
     /// The value of a key, to change it.
     pub(crate) fn get_mut(&mut self, key: &str) -> Option<&mut Self> {
-        let Value::Map(entries) = &mut self.value else { return None };
-        entries.iter_mut().find(|entry| entry.key == key).map(|entry| &mut entry.node)
+        let Value::Map(entries) = &mut self.value else {
+            return None;
+        };
+        entries
+            .iter_mut()
+            .find(|entry| entry.key == key)
+            .map(|entry| &mut entry.node)
     }
 
     /// The entries of a map.
     pub(crate) fn entries(&self) -> &[Entry] {
-        if let Value::Map(entries) = &self.value { entries } else { &[] }
+        if let Value::Map(entries) = &self.value {
+            entries
+        } else {
+            &[]
+        }
     }
 
     fn entry(&self, key: &str) -> Option<&Entry> {
@@ -146,16 +156,27 @@ impl Node {
         match &self.value {
             Value::List(items) => items.iter().map(|item| item.json(&[])).collect(),
             Value::Map(entries) => {
-                let others = entries.iter().filter(|entry| !without.contains(&entry.key.as_str()));
-                others.map(|entry| (entry.key.clone(), entry.node.json(&[]))).collect()
+                let others = entries
+                    .iter()
+                    .filter(|entry| !without.contains(&entry.key.as_str()));
+                others
+                    .map(|entry| (entry.key.clone(), entry.node.json(&[])))
+                    .collect()
             }
             Value::Scalar(text) if text.is_null() => serde_json::Value::Null,
-            Value::Scalar(Text { text, style: Style::Quoted }) => text.clone().into(),
+            Value::Scalar(Text {
+                text,
+                style: Style::Quoted,
+            }) => text.clone().into(),
             Value::Scalar(Text { text, .. }) => match text.as_str() {
                 "true" | "True" | "TRUE" => true.into(),
                 "false" | "False" | "FALSE" => false.into(),
                 // `010` and `1.30` must not change
-                number => number.parse::<u64>().ok().filter(|n| n.to_string() == *number).map_or_else(|| text.clone().into(), Into::into),
+                number => number
+                    .parse::<u64>()
+                    .ok()
+                    .filter(|n| n.to_string() == *number)
+                    .map_or_else(|| text.clone().into(), Into::into),
             },
         }
     }
@@ -165,11 +186,15 @@ impl Node {
         let (mut node, mut place) = (self, self.place);
         for seg in &path.0 {
             let next = match (seg, &node.value) {
-                (Seg::Key(key), Value::Map(_)) => node.entry(key).map(|entry| match &entry.node.value {
-                    Value::Scalar(text) if !text.is_null() => (&entry.node, entry.node.place),
-                    _ => (&entry.node, entry.at),
-                }),
-                (Seg::Index(index), Value::List(items)) => items.get(*index).map(|item| (item, item.place)),
+                (Seg::Key(key), Value::Map(_)) => {
+                    node.entry(key).map(|entry| match &entry.node.value {
+                        Value::Scalar(text) if !text.is_null() => (&entry.node, entry.node.place),
+                        _ => (&entry.node, entry.at),
+                    })
+                }
+                (Seg::Index(index), Value::List(items)) => {
+                    items.get(*index).map(|item| (item, item.place))
+                }
                 (Seg::Key(_) | Seg::Index(_), _) => None,
             };
             match next {
@@ -182,13 +207,19 @@ impl Node {
 
     /// What this node and those below it amount to.
     pub(crate) fn amount(&self) -> Amount {
-        let mut total = Amount { values: 1, bytes: 0 };
+        let mut total = Amount {
+            values: 1,
+            bytes: 0,
+        };
         match &self.value {
             Value::Scalar(text) => total.bytes = text.text.len(),
             Value::List(items) => items.iter().for_each(|item| total.add(item.amount())),
             Value::Map(entries) => {
                 for entry in entries {
-                    total.add(Amount { values: 1, bytes: entry.key.len() });
+                    total.add(Amount {
+                        values: 1,
+                        bytes: entry.key.len(),
+                    });
                     total.add(entry.node.amount());
                 }
             }
@@ -223,7 +254,11 @@ impl Tree {
 fn read_keys(node: &mut Node, dialect: Dialect, text: &str, problems: &mut Vec<Problem>) {
     let entries = match &mut node.value {
         Value::Scalar(_) => return,
-        Value::List(items) => return items.iter_mut().for_each(|item| read_keys(item, dialect, text, problems)),
+        Value::List(items) => {
+            return items
+                .iter_mut()
+                .for_each(|item| read_keys(item, dialect, text, problems));
+        }
         Value::Map(entries) => entries,
     };
     let mut first_places: HashMap<String, Place> = HashMap::new();
@@ -231,12 +266,16 @@ fn read_keys(node: &mut Node, dialect: Dialect, text: &str, problems: &mut Vec<P
         read_keys(&mut entry.node, dialect, text, problems);
         if dialect == Dialect::Yaml12 && entry.plain && entry.key == "<<" {
             let problem = Problem::at(entry.at, "merge keys are not supported");
-            problems.push(problem.help("write the keys out, or let an alias stand for a whole value"));
+            problems
+                .push(problem.help("write the keys out, or let an alias stand for a whole value"));
             continue;
         }
         if dialect == Dialect::Yaml11 && entry.plain {
             let Some(key) = yaml11::key(&entry.key) else {
-                problems.push(Problem::at(entry.at, "this cannot be a key").help("put it into quotes if it is a name"));
+                problems.push(
+                    Problem::at(entry.at, "this cannot be a key")
+                        .help("put it into quotes if it is a name"),
+                );
                 continue;
             };
             entry.key = key;
@@ -250,7 +289,10 @@ fn read_keys(node: &mut Node, dialect: Dialect, text: &str, problems: &mut Vec<P
             continue;
         }
         let line = 1 + text[..first.start].matches('\n').count();
-        let problem = Problem::at(entry.at, format!("the key `{}` already exists in line {line}", entry.key));
+        let problem = Problem::at(
+            entry.at,
+            format!("the key `{}` already exists in line {line}", entry.key),
+        );
         problems.push(problem.help("remove one of them"));
     }
 }
@@ -259,7 +301,12 @@ fn read_keys(node: &mut Node, dialect: Dialect, text: &str, problems: &mut Vec<P
 ///
 /// # Errors
 /// Errors that prevent reading the text.
-pub(super) fn parse(file: usize, text: &str, first_id: usize, amount: &mut Amount) -> Result<Tree, Problem> {
+pub(super) fn parse(
+    file: usize,
+    text: &str,
+    first_id: usize,
+    amount: &mut Amount,
+) -> Result<Tree, Problem> {
     let mut builder = Builder {
         file,
         text,
@@ -276,7 +323,15 @@ pub(super) fn parse(file: usize, text: &str, first_id: usize, amount: &mut Amoun
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|e| {
             let at = e.marker().byte_offset().unwrap_or(0).min(text.len());
-            advice::syntax_error(&e.info(), Place { file, start: at, end: at }, text)
+            advice::syntax_error(
+                &e.info(),
+                Place {
+                    file,
+                    start: at,
+                    end: at,
+                },
+                text,
+            )
         })?;
         if let Event::DocumentStart(..) = event {
             documents += 1;
@@ -284,20 +339,40 @@ pub(super) fn parse(file: usize, text: &str, first_id: usize, amount: &mut Amoun
                 let place = builder.place(&span);
                 if has_content(&text[place.start..]) {
                     let problem = Problem::at(place, "a second document begins here");
-                    builder.strict.push(problem.help("a workflow file has one document; move the other one to its own file"));
+                    builder.strict.push(problem.help(
+                        "a workflow file has one document; move the other one to its own file",
+                    ));
                 }
                 break;
             }
         }
         builder.event(event, &span)?;
     }
-    let raw = builder.root.ok_or_else(|| Problem::at(Place { file, start: 0, end: 0 }, "the file has no content"))?;
-    Ok(Tree { raw, problems: builder.problems, strict: builder.strict })
+    let raw = builder.root.ok_or_else(|| {
+        Problem::at(
+            Place {
+                file,
+                start: 0,
+                end: 0,
+            },
+            "the file has no content",
+        )
+    })?;
+    Ok(Tree {
+        raw,
+        problems: builder.problems,
+        strict: builder.strict,
+    })
 }
 
 /// Whether a text has more than markers of documents and comments.
 fn has_content(text: &str) -> bool {
-    text.lines().any(|line| !matches!(line.split('#').next().unwrap_or_default().trim(), "" | "---" | "..."))
+    text.lines().any(|line| {
+        !matches!(
+            line.split('#').next().unwrap_or_default().trim(),
+            "" | "---" | "..."
+        )
+    })
 }
 
 struct Builder<'a> {
@@ -325,9 +400,13 @@ struct Open {
 
 impl Builder<'_> {
     fn place(&mut self, span: &Span) -> Place {
-        let [start, mut end] = [span.start, span.end].map(|marker| marker.byte_offset().unwrap_or(0).min(self.text.len()));
+        let [start, mut end] = [span.start, span.end]
+            .map(|marker| marker.byte_offset().unwrap_or(0).min(self.text.len()));
         if !self.line.contains(&start) {
-            self.line = start..self.text[start..].find('\n').map_or(self.text.len(), |at| start + at);
+            self.line = start
+                ..self.text[start..]
+                    .find('\n')
+                    .map_or(self.text.len(), |at| start + at);
         }
 
         // A collection's own span may be empty or very long: use its first line.
@@ -336,7 +415,11 @@ impl Builder<'_> {
         if end == start {
             end = start + self.text[start..line_end].trim_end().len();
         }
-        Place { file: self.file, start, end }
+        Place {
+            file: self.file,
+            start,
+            end,
+        }
     }
 
     fn event(&mut self, event: Event<'_>, span: &Span) -> Result<(), Problem> {
@@ -345,14 +428,23 @@ impl Builder<'_> {
             Event::Scalar(text, style, anchor, tag) => {
                 let is_text = tag.as_ref().is_some_and(|tag| tag.suffix() == "str");
                 if tag.is_some() {
-                    let problems = if is_text { &mut self.strict } else { &mut self.problems };
+                    let problems = if is_text {
+                        &mut self.strict
+                    } else {
+                        &mut self.problems
+                    };
                     problems.push(
-                        Problem::at(place, "tags are not supported").help("remove the !tag: the type of a value follows from its key"),
+                        Problem::at(place, "tags are not supported")
+                            .help("remove the !tag: the type of a value follows from its key"),
                     );
                 }
                 let value = Value::Scalar(Text {
                     text: text.into_owned(),
-                    style: if style == ScalarStyle::Plain && !is_text { Style::Plain } else { Style::Quoted },
+                    style: if style == ScalarStyle::Plain && !is_text {
+                        Style::Plain
+                    } else {
+                        Style::Quoted
+                    },
                 });
                 let node = self.node(place, value)?;
                 self.value(node, anchor, place)
@@ -361,20 +453,35 @@ impl Builder<'_> {
                 Some(anchored) => {
                     self.amount.add(anchored.amount());
                     self.amount.check(place)?;
-                    let copy = Node { place, ..anchored.clone() };
+                    let copy = Node {
+                        place,
+                        ..anchored.clone()
+                    };
                     self.value(copy, 0, place)
                 }
-                None => Err(Problem::at(place, "an alias cannot be used inside the value that it refers to")),
+                None => Err(Problem::at(
+                    place,
+                    "an alias cannot be used inside the value that it refers to",
+                )),
             },
-            Event::SequenceStart(_, anchor, _) => self.begin(place, Value::List(Vec::new()), anchor),
+            Event::SequenceStart(_, anchor, _) => {
+                self.begin(place, Value::List(Vec::new()), anchor)
+            }
             Event::MappingStart(_, anchor, _) => self.begin(place, Value::Map(Vec::new()), anchor),
             Event::SequenceEnd | Event::MappingEnd => {
-                let open = self.open.pop().ok_or_else(|| Problem::at(place, "an end without a beginning"))?;
+                let open = self
+                    .open
+                    .pop()
+                    .ok_or_else(|| Problem::at(place, "an end without a beginning"))?;
                 let at = open.node.place;
                 self.value(open.node, open.anchor, at)
             }
             // Stream markers; comments, anchors and aliases without a value are not requested from the parser.
-            Event::StreamStart | Event::StreamEnd | Event::DocumentStart(..) | Event::DocumentEnd | _ => Ok(()),
+            Event::StreamStart
+            | Event::StreamEnd
+            | Event::DocumentStart(..)
+            | Event::DocumentEnd
+            | _ => Ok(()),
         }
     }
 
@@ -382,13 +489,21 @@ impl Builder<'_> {
         self.next_id += 1;
         self.amount.values += 1;
         self.amount.check(place)?;
-        Ok(Node { id: self.next_id, place, value })
+        Ok(Node {
+            id: self.next_id,
+            place,
+            value,
+        })
     }
 
     fn begin(&mut self, place: Place, value: Value, anchor: usize) -> Result<(), Problem> {
         DEPTH.check(self.open.len() + 1, place)?;
         let node = self.node(place, value)?;
-        self.open.push(Open { node, anchor, key: None });
+        self.open.push(Open {
+            node,
+            anchor,
+            key: None,
+        });
         Ok(())
     }
 
@@ -406,16 +521,27 @@ impl Builder<'_> {
         match &mut open.node.value {
             Value::List(items) => items.push(node),
             Value::Map(entries) => match open.key.take() {
-                Some((key, at)) => entries.push(Entry { key: key.text, plain: key.style == Style::Plain, at, node }),
+                Some((key, at)) => entries.push(Entry {
+                    key: key.text,
+                    plain: key.style == Style::Plain,
+                    at,
+                    node,
+                }),
                 None => match node.value {
                     Value::Scalar(text) => open.key = Some((text, place)),
                     Value::List(_) | Value::Map(_)
-                        if self.text[..place.start].ends_with('{') || self.text[place.start..].starts_with("{{") =>
+                        if self.text[..place.start].ends_with('{')
+                            || self.text[place.start..].starts_with("{{") =>
                     {
                         let problem = Problem::at(place, "this reads as a map in a map");
                         return Err(problem.help("a template needs quotes: \"{{ .vars.NAME }}\""));
                     }
-                    _ => return Err(Problem::at(place, "a key must be a word, this is a list or a map")),
+                    _ => {
+                        return Err(Problem::at(
+                            place,
+                            "a key must be a word, this is a list or a map",
+                        ));
+                    }
                 },
             },
             Value::Scalar(_) => {}

@@ -15,30 +15,46 @@ pub(crate) enum Plain {
 pub(crate) fn plain(text: &str) -> Plain {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return Plain::Null,
-        "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => return Plain::Bool(true),
-        "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => return Plain::Bool(false),
+        "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
+            return Plain::Bool(true);
+        }
+        "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => {
+            return Plain::Bool(false);
+        }
         ".nan" | ".NaN" | ".NAN" => return Plain::Float(f64::NAN),
-        ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => return Plain::Float(f64::INFINITY),
+        ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => {
+            return Plain::Float(f64::INFINITY);
+        }
         "-.inf" | "-.Inf" | "-.INF" => return Plain::Float(f64::NEG_INFINITY),
         _ => {}
     }
     match text.as_bytes().first() {
         Some(b'0'..=b'9' | b'+' | b'-') => number(&text.replace('_', "")),
         // after a decimal point, `_` is only allowed between digits
-        Some(b'.') if divides_digits(text) => float(&text.replace('_', "")).map_or(Plain::Text, Plain::Float),
+        Some(b'.') if divides_digits(text) => {
+            float(&text.replace('_', "")).map_or(Plain::Text, Plain::Float)
+        }
         _ => Plain::Text,
     }
 }
 
 fn divides_digits(text: &str) -> bool {
     let bytes = text.as_bytes();
-    let digit = |at: Option<usize>| at.and_then(|at| bytes.get(at)).is_some_and(u8::is_ascii_digit);
-    (0..bytes.len()).filter(|at| bytes[*at] == b'_').all(|at| digit(at.checked_sub(1)) && digit(Some(at + 1)))
+    let digit = |at: Option<usize>| {
+        at.and_then(|at| bytes.get(at))
+            .is_some_and(u8::is_ascii_digit)
+    };
+    (0..bytes.len())
+        .filter(|at| bytes[*at] == b'_')
+        .all(|at| digit(at.checked_sub(1)) && digit(Some(at + 1)))
 }
 
 fn number(text: &str) -> Plain {
     match integer(text) {
-        Some(n) if (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(&n) && !(text.starts_with('+') && n > i128::from(i64::MAX)) => {
+        Some(n)
+            if (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(&n)
+                && !(text.starts_with('+') && n > i128::from(i64::MAX)) =>
+        {
             Plain::Int(n)
         }
         _ => float(text).map_or(Plain::Text, Plain::Float),
@@ -91,7 +107,9 @@ pub(crate) fn key(written: &str) -> Option<String> {
         Plain::Null => None,
         Plain::Float(value) if value.is_nan() => Some(".nan".into()),
         #[expect(clippy::cast_possible_truncation, reason = "as the library does")]
-        Plain::Float(value) if (value as f32).is_infinite() => Some(if value > 0.0 { ".inf" } else { "-.inf" }.into()),
+        Plain::Float(value) if (value as f32).is_infinite() => {
+            Some(if value > 0.0 { ".inf" } else { "-.inf" }.into())
+        }
         _ => Some(text(written)),
     }
 }
@@ -113,7 +131,9 @@ fn shortest(scientific: &str) -> String {
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
     if (-4..6).contains(&exponent) {
-        return scientific.parse::<f64>().map_or_else(|_| scientific.to_owned(), |value| value.to_string());
+        return scientific
+            .parse::<f64>()
+            .map_or_else(|_| scientific.to_owned(), |value| value.to_string());
     }
     let sign = if exponent < 0 { '-' } else { '+' };
     format!("{mantissa}e{sign}{:02}", exponent.abs())
@@ -131,9 +151,15 @@ mod tests {
     fn scalars_are_what_kinders_library_makes_of_them() {
         let mut lines = 0;
         for line in TABLE.lines().filter(|line| !line.starts_with('#')) {
-            let [written, value, name] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line:?}") };
+            let [written, value, name] = line.split('\t').collect::<Vec<_>>()[..] else {
+                panic!("{line:?}")
+            };
             assert_eq!(text(written), value, "value {written:?}");
-            assert_eq!(key(written).as_deref(), (name != "(refused)").then_some(name), "key {written:?}");
+            assert_eq!(
+                key(written).as_deref(),
+                (name != "(refused)").then_some(name),
+                "key {written:?}"
+            );
             lines += 1;
         }
         assert!(lines > 100, "{lines}");

@@ -66,7 +66,11 @@ impl FromStr for Pick {
 
     /// Also kinder's forms: `@all`, `@cp*`, `@cp1`, `@cpN` (all but the first), `@w*`, `@w1`.
     fn from_str(text: &str) -> Result<Self, String> {
-        let number = |prefix: &str| text.strip_prefix(prefix).and_then(|n| n.parse::<u8>().ok()).filter(|n| *n > 0);
+        let number = |prefix: &str| {
+            text.strip_prefix(prefix)
+                .and_then(|n| n.parse::<u8>().ok())
+                .filter(|n| *n > 0)
+        };
         let word = match text {
             "@all" => "all",
             "@cpN" | "@cpn" => "secondaries",
@@ -82,7 +86,10 @@ impl FromStr for Pick {
             Ok(Self::Worker(n))
         } else if let Some(n) = number("etcd") {
             Ok(Self::Etcd(n))
-        } else if ["-control-plane-", "-worker-", "-etcd-"].iter().any(|part| text.contains(part)) {
+        } else if ["-control-plane-", "-worker-", "-etcd-"]
+            .iter()
+            .any(|part| text.contains(part))
+        {
             Ok(Self::Name(text.to_owned()))
         } else {
             Err(format!(
@@ -100,7 +107,12 @@ impl fmt::Display for Pick {
             Self::Worker(n) => write!(f, "worker{n}"),
             Self::Etcd(n) => write!(f, "etcd{n}"),
             Self::Name(name) => f.write_str(name),
-            one => f.write_str(Self::WORDS.into_iter().find(|(_, pick)| pick == one).map_or("", |(word, _)| word)),
+            one => f.write_str(
+                Self::WORDS
+                    .into_iter()
+                    .find(|(_, pick)| pick == one)
+                    .map_or("", |(word, _)| word),
+            ),
         }
     }
 }
@@ -114,7 +126,14 @@ impl Selector {
 
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "))
+        f.write_str(
+            &self
+                .0
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join(", "),
+        )
     }
 }
 

@@ -10,8 +10,19 @@ use super::unit::{Comparable, as_text};
 pub struct Size(pub u64);
 
 /// Prefixes with powers of two, the larger ones first.
-const BINARY_PREFIXES: [(&str, u64); 4] = [("Ti", 1 << 40), ("Gi", 1 << 30), ("Mi", 1 << 20), ("Ki", 1 << 10)];
-const DECIMAL_PREFIXES: [(&str, u64); 5] = [("T", 1_000_000_000_000), ("G", 1_000_000_000), ("M", 1_000_000), ("K", 1_000), ("k", 1_000)];
+const BINARY_PREFIXES: [(&str, u64); 4] = [
+    ("Ti", 1 << 40),
+    ("Gi", 1 << 30),
+    ("Mi", 1 << 20),
+    ("Ki", 1 << 10),
+];
+const DECIMAL_PREFIXES: [(&str, u64); 5] = [
+    ("T", 1_000_000_000_000),
+    ("G", 1_000_000_000),
+    ("M", 1_000_000),
+    ("K", 1_000),
+    ("k", 1_000),
+];
 
 /// With more decimal places, the arithmetic could overflow; they would not change a byte.
 const MAX_DECIMAL_PLACES: usize = 15;
@@ -23,10 +34,14 @@ pub enum SizeError {
     #[error("the size {0:?} has no unit\nhelp: write it with its unit, as in 512B, 300Mi or 2GB")]
     NoUnit(String),
     /// A comma separates decimals in some languages, and thousands in others.
-    #[error("the size {0:?} has a comma, which can mean two things\nhelp: write it as in 1500Mi or 1.5Gi")]
+    #[error(
+        "the size {0:?} has a comma, which can mean two things\nhelp: write it as in 1500Mi or 1.5Gi"
+    )]
     Comma(String),
     /// `m` is a thousandth in Kubernetes, and `b` a bit.
-    #[error("the size {0:?} has no known unit\nhelp: letter case matters: write it as in 512B, 300Mi, 300MiB or 2GB")]
+    #[error(
+        "the size {0:?} has no known unit\nhelp: letter case matters: write it as in 512B, 300Mi, 300MiB or 2GB"
+    )]
     Unit(String),
     /// No number at the start.
     #[error("{0:?} is not a size\nhelp: write it with its unit, as in 512B, 300Mi or 2GB")]
@@ -38,7 +53,10 @@ pub enum SizeError {
 
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (prefix, factor) = BINARY_PREFIXES.into_iter().find(|(_, factor)| self.0 >= *factor).unwrap_or(("", 1));
+        let (prefix, factor) = BINARY_PREFIXES
+            .into_iter()
+            .find(|(_, factor)| self.0 >= *factor)
+            .unwrap_or(("", 1));
         if self.0.is_multiple_of(factor) {
             return write!(f, "{}{prefix}B", self.0 / factor);
         }
@@ -61,14 +79,23 @@ impl FromStr for Size {
 
         let text = text.trim().trim_start_matches('+');
         let unit = text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
-        let Some((numerator, denominator)) = decimal(&text[..text.len() - unit.len()]) else { return Err(SizeError::Number(given)) };
+        let Some((numerator, denominator)) = decimal(&text[..text.len() - unit.len()]) else {
+            return Err(SizeError::Number(given));
+        };
         if unit.is_empty() {
             return Err(SizeError::NoUnit(given));
         }
-        let Some(factor) = factor(unit.trim_start()) else { return Err(SizeError::Unit(given)) };
+        let Some(factor) = factor(unit.trim_start()) else {
+            return Err(SizeError::Unit(given));
+        };
 
-        let bytes = numerator.checked_mul(factor.into()).map(|product| product.div_ceil(denominator));
-        bytes.and_then(|bytes| u64::try_from(bytes).ok()).map(Self).ok_or(SizeError::TooLarge(given))
+        let bytes = numerator
+            .checked_mul(factor.into())
+            .map(|product| product.div_ceil(denominator));
+        bytes
+            .and_then(|bytes| u64::try_from(bytes).ok())
+            .map(Self)
+            .ok_or(SizeError::TooLarge(given))
     }
 }
 
@@ -78,7 +105,10 @@ fn decimal(number: &str) -> Option<(u128, u128)> {
     if places.len() > MAX_DECIMAL_PLACES {
         return None;
     }
-    Some((format!("{integer}{places}").parse().ok()?, 10_u128.pow(u32::try_from(places.len()).ok()?)))
+    Some((
+        format!("{integer}{places}").parse().ok()?,
+        10_u128.pow(u32::try_from(places.len()).ok()?),
+    ))
 }
 
 fn factor(unit: &str) -> Option<u64> {
@@ -86,10 +116,18 @@ fn factor(unit: &str) -> Option<u64> {
         return Some(1);
     }
     let prefix = unit.strip_suffix('B').unwrap_or(unit);
-    BINARY_PREFIXES.into_iter().chain(DECIMAL_PREFIXES).find(|(known, _)| *known == prefix).map(|(_, factor)| factor)
+    BINARY_PREFIXES
+        .into_iter()
+        .chain(DECIMAL_PREFIXES)
+        .find(|(known, _)| *known == prefix)
+        .map(|(_, factor)| factor)
 }
 
-as_text!(Size, r"^[0-9]*\.?[0-9]+\s*(B|([KMGT]i|[kKMGT])B?)$", "A number of bytes with its unit: 512B, 300Mi, 1.5GiB, 2GB");
+as_text!(
+    Size,
+    r"^[0-9]*\.?[0-9]+\s*(B|([KMGT]i|[kKMGT])B?)$",
+    "A number of bytes with its unit: 512B, 300Mi, 1.5GiB, 2GB"
+);
 
 impl Comparable for Size {
     const WANTED: &str = "a size such as 300MiB";

@@ -27,19 +27,29 @@ impl FromStr for Span {
     fn from_str(text: &str) -> Result<Self, String> {
         let example = "write it with its unit, as in 500ms, 20s, 5m or 1h30m";
         if text.parse::<f64>().is_ok_and(f64::is_finite) {
-            return Err(format!("the duration {text:?} has no unit\nhelp: {example}"));
+            return Err(format!(
+                "the duration {text:?} has no unit\nhelp: {example}"
+            ));
         }
         if may_group_digits(text) {
-            return Err(format!("the duration {text:?} has a comma, which can mean two things\nhelp: write it as in 1500ms or 1.5s"));
+            return Err(format!(
+                "the duration {text:?} has a comma, which can mean two things\nhelp: write it as in 1500ms or 1.5s"
+            ));
         }
-        let span: jiff::SignedDuration = text.parse().map_err(|_| format!("{text:?} is not a duration\nhelp: {example}"))?;
-        Duration::try_from(span).map(Self).map_err(|_| format!("the duration {text:?} is negative\nhelp: {example}"))
+        let span: jiff::SignedDuration = text
+            .parse()
+            .map_err(|_| format!("{text:?} is not a duration\nhelp: {example}"))?;
+        Duration::try_from(span)
+            .map(Self)
+            .map_err(|_| format!("the duration {text:?} is negative\nhelp: {example}"))
     }
 }
 
 /// Whether there is a comma between a digit and three more. It separates thousands in some languages, and decimals in others.
 fn may_group_digits(text: &str) -> bool {
-    text.as_bytes().windows(5).any(|part| part[1] == b',' && [0, 2, 3, 4].iter().all(|at| part[*at].is_ascii_digit()))
+    text.as_bytes()
+        .windows(5)
+        .any(|part| part[1] == b',' && [0, 2, 3, 4].iter().all(|at| part[*at].is_ascii_digit()))
 }
 
 /// Reads and writes a type as text, with a pattern in the schema.
@@ -67,7 +77,11 @@ macro_rules! as_text {
 }
 pub(crate) use as_text;
 
-as_text!(Span, r"^\s*([0-9.]+\s*[a-zµ]+\s*)+$", "A length of time with its unit: 500ms, 20s, 5m, 1h30m");
+as_text!(
+    Span,
+    r"^\s*([0-9.]+\s*[a-zµ]+\s*)+$",
+    "A length of time with its unit: 500ms, 20s, 5m, 1h30m"
+);
 
 /// A percentage: `150%` is one and a half times as much.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,8 +96,13 @@ impl fmt::Display for Percent {
 impl FromStr for Percent {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        let number = text.trim().strip_suffix('%').and_then(|number| number.trim().parse().ok());
-        number.map(Self).ok_or_else(|| format!("{text:?} is not a percentage\nhelp: write it as in 150%"))
+        let number = text
+            .trim()
+            .strip_suffix('%')
+            .and_then(|number| number.trim().parse().ok());
+        number
+            .map(Self)
+            .ok_or_else(|| format!("{text:?} is not a percentage\nhelp: write it as in 150%"))
     }
 }
 
@@ -121,7 +140,11 @@ pub struct Compare<T> {
 impl<T> Compare<T> {
     /// Exactly this value.
     pub fn just(value: T) -> Self {
-        Self { equals: Some(value), min: None, max: None }
+        Self {
+            equals: Some(value),
+            min: None,
+            max: None,
+        }
     }
 }
 
@@ -137,7 +160,9 @@ impl<T: Comparable> Compare<T> {
     pub fn wrong(&self) -> Option<&'static str> {
         match (self.equals, self.min, self.max) {
             (None, None, None) => Some("it sets no limit; add equals, min or max"),
-            (Some(_), Some(_), _) | (Some(_), _, Some(_)) => Some("equals cannot be combined with min or max"),
+            (Some(_), Some(_), _) | (Some(_), _, Some(_)) => {
+                Some("equals cannot be combined with min or max")
+            }
             (None, Some(min), Some(max)) if min > max => Some("min is larger than max"),
             _ => None,
         }
@@ -170,7 +195,8 @@ impl<'de, T: Comparable + Deserialize<'de>> Deserialize<'de> for Compare<T> {
                 Ok(Compare::just(equals))
             }
             fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
-                let Limits { equals, min, max } = Limits::deserialize(MapAccessDeserializer::new(map))?;
+                let Limits { equals, min, max } =
+                    Limits::deserialize(MapAccessDeserializer::new(map))?;
                 Ok(Compare { equals, min, max })
             }
         }
@@ -209,7 +235,13 @@ mod tests {
 
     #[test]
     fn a_unit_is_demanded() {
-        for (text, ms) in [("500ms", 500), ("20s", 20_000), ("5m", 300_000), ("1h30m", 5_400_000), ("1m30s", 90_000)] {
+        for (text, ms) in [
+            ("500ms", 500),
+            ("20s", 20_000),
+            ("5m", 300_000),
+            ("1h30m", 5_400_000),
+            ("1m30s", 90_000),
+        ] {
             assert_eq!(text.parse(), Ok(Span(Duration::from_millis(ms))), "{text}");
         }
         for text in ["20", "1.5", "", "soon", "-5s"] {
@@ -231,10 +263,17 @@ mod tests {
     #[test]
     fn bounds_are_included_and_nonsense_is_named() {
         let of = |equals, min, max| Compare::<usize> { equals, min, max };
-        assert!(of(None, Some(1), Some(3)).holds(1) && of(None, Some(1), Some(3)).holds(3) && !of(None, Some(1), Some(3)).holds(4));
+        assert!(
+            of(None, Some(1), Some(3)).holds(1)
+                && of(None, Some(1), Some(3)).holds(3)
+                && !of(None, Some(1), Some(3)).holds(4)
+        );
         assert!(of(Some(2), None, None).holds(2) && !of(Some(2), None, None).holds(3));
         assert!(of(None, None, None).wrong().is_some());
-        assert!(of(Some(1), Some(1), None).wrong().is_some() && of(None, Some(4), Some(3)).wrong().is_some());
+        assert!(
+            of(Some(1), Some(1), None).wrong().is_some()
+                && of(None, Some(4), Some(3)).wrong().is_some()
+        );
         assert!(of(None, Some(3), Some(3)).wrong().is_none());
     }
 

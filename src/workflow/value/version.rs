@@ -15,7 +15,10 @@ impl Demand {
     /// Whether a version, with or without a leading `v`, matches. An invalid one never does.
     pub fn met_by(&self, version: &str) -> bool {
         let read = Version::parse(version.trim_start_matches('v'));
-        read.is_ok_and(|read| self.0.matches(&Version::new(read.major, read.minor, read.patch)))
+        read.is_ok_and(|read| {
+            self.0
+                .matches(&Version::new(read.major, read.minor, read.patch))
+        })
     }
 
     /// Whether any patch of a minor version such as `1.34` can match; `None` if this is not a minor version.
@@ -32,7 +35,9 @@ impl FromStr for Demand {
     fn from_str(text: &str) -> Result<Self, String> {
         let example = "write it as in '>=1.36', '<3.6' or '>=1.34.4, <1.35'";
         if !text.trim_start().starts_with(['<', '>', '=', '~', '^']) {
-            return Err(format!("{text:?} is not a version constraint\nhelp: {example}"));
+            return Err(format!(
+                "{text:?} is not a version constraint\nhelp: {example}"
+            ));
         }
         VersionReq::parse(&text.replace('v', ""))
             .map(Self)
@@ -46,7 +51,11 @@ impl fmt::Display for Demand {
     }
 }
 
-super::unit::as_text!(Demand, "^\\s*(<|>|=|~|\\^)=?\\s*v?[0-9]+", "A version constraint: '>=1.36', '<3.6', '>=1.34.4, <1.35'");
+super::unit::as_text!(
+    Demand,
+    "^\\s*(<|>|=|~|\\^)=?\\s*v?[0-9]+",
+    "A version constraint: '>=1.36', '<3.6', '>=1.34.4, <1.35'"
+);
 
 /// The versions that something applies to. All given constraints must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -61,10 +70,17 @@ pub struct When {
 impl When {
     /// Why these versions do not match; `None` if they do. An unknown version never matches.
     pub fn unmet(&self, kubernetes: Option<&str>, etcd: Option<&str>) -> Option<String> {
-        [("kubernetes", &self.kubernetes, kubernetes), ("etcd", &self.etcd, etcd)].into_iter().find_map(|(what, demand, version)| {
+        [
+            ("kubernetes", &self.kubernetes, kubernetes),
+            ("etcd", &self.etcd, etcd),
+        ]
+        .into_iter()
+        .find_map(|(what, demand, version)| {
             let demand = demand.as_ref()?;
             match version {
-                None => Some(format!("{what} {demand} is wanted, and its version is not known")),
+                None => Some(format!(
+                    "{what} {demand} is wanted, and its version is not known"
+                )),
                 Some(version) if demand.met_by(version) => None,
                 Some(version) => Some(format!("{what} {demand} is wanted, this is {version}")),
             }
@@ -75,7 +91,10 @@ impl When {
 impl fmt::Display for When {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = [("kubernetes", &self.kubernetes), ("etcd", &self.etcd)];
-        let words: Vec<String> = parts.into_iter().filter_map(|(what, d)| d.as_ref().map(|d| format!("{what} {d}"))).collect();
+        let words: Vec<String> = parts
+            .into_iter()
+            .filter_map(|(what, d)| d.as_ref().map(|d| format!("{what} {d}")))
+            .collect();
         f.write_str(&words.join(" and "))
     }
 }
@@ -94,7 +113,11 @@ mod tests {
             (">=1.34.4, <1.35", "v1.34.5", true),
             (">=1.34.4, <1.35", "v1.35.0", false),
         ] {
-            assert_eq!(demand.parse::<Demand>().expect(demand).met_by(version), met, "{demand} {version}");
+            assert_eq!(
+                demand.parse::<Demand>().expect(demand).met_by(version),
+                met,
+                "{demand} {version}"
+            );
         }
         for text in ["1.36", "", "newest", ">=x"] {
             assert!(text.parse::<Demand>().is_err(), "{text}");
@@ -103,7 +126,10 @@ mod tests {
 
     #[test]
     fn what_is_not_known_meets_no_demand() {
-        let when = When { kubernetes: ">=1.36".parse().ok(), etcd: None };
+        let when = When {
+            kubernetes: ">=1.36".parse().ok(),
+            etcd: None,
+        };
         assert_eq!(when.unmet(Some("v1.36.3"), None), None);
         assert!(when.unmet(Some("v1.35.0"), None).is_some() && when.unmet(None, None).is_some());
     }

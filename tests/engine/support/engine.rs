@@ -20,8 +20,8 @@ use tokio_util::io::ReaderStream;
 use tokio_util::sync::CancellationToken;
 
 use joinder::engine::api::{
-    Container, ContainerSpec, Engine, Exec, Fault, Host, Image, Network, NetworkSpec, Pipe, Pulling, Result, Runtime, RuntimeError, Volume,
-    last_lines,
+    Container, ContainerSpec, Engine, Exec, Fault, Host, Image, Network, NetworkSpec, Pipe,
+    Pulling, Result, Runtime, RuntimeError, Volume, last_lines,
 };
 use joinder::engine::archive::{Tar, files};
 use joinder::engine::label::Labels;
@@ -166,17 +166,28 @@ struct Made {
 impl FakeEngine {
     /// An empty engine whose containers run `program`.
     pub fn new(program: Arc<dyn Program>) -> Self {
-        Self { program, state: Arc::default() }
+        Self {
+            program,
+            state: Arc::default(),
+        }
     }
 
     /// Adds an image; its containers start with these files.
-    pub fn add_image(&self, name: &str, labels: Labels, files: impl IntoIterator<Item = (String, Vec<u8>)>) {
-        self.lock().add_image(name, labels, files.into_iter().collect());
+    pub fn add_image(
+        &self,
+        name: &str,
+        labels: Labels,
+        files: impl IntoIterator<Item = (String, Vec<u8>)>,
+    ) {
+        self.lock()
+            .add_image(name, labels, files.into_iter().collect());
     }
 
     /// Adds an image without labels to the registry.
     pub fn publish(&self, name: &str, files: impl IntoIterator<Item = (String, Vec<u8>)>) {
-        self.lock().registry.insert(name.to_owned(), files.into_iter().collect());
+        self.lock()
+            .registry
+            .insert(name.to_owned(), files.into_iter().collect());
     }
 
     /// Makes some calls fail. If several rules match, the first one applies.
@@ -191,7 +202,9 @@ impl FakeEngine {
 
     /// Makes a container of this name exit immediately when it is started, with this exit code and output.
     pub fn doom(&self, name: &str, code: i64, log: &str) {
-        self.lock().doomed.insert(name.to_owned(), (code, log.to_owned()));
+        self.lock()
+            .doomed
+            .insert(name.to_owned(), (code, log.to_owned()));
     }
 
     /// Ends a container now.
@@ -208,15 +221,29 @@ impl FakeEngine {
 
     /// A file in a container.
     pub fn file(&self, container: &str, path: &str) -> Option<Vec<u8>> {
-        self.lock().containers.get(container)?.files.get(path).cloned()
+        self.lock()
+            .containers
+            .get(container)?
+            .files
+            .get(path)
+            .cloned()
     }
 
     /// Everything with these labels: `container x`, `network y`, `volume z`. Not recorded as a call.
     pub fn holds(&self, labels: &[String]) -> Vec<String> {
         let state = &self.lock();
-        let containers = state.containers(labels).into_iter().map(|c| format!("container {}", c.name));
-        let networks = state.networks(labels).into_iter().map(|n| format!("network {}", n.name));
-        let volumes = state.volumes(labels).into_iter().map(|v| format!("volume {}", v.name));
+        let containers = state
+            .containers(labels)
+            .into_iter()
+            .map(|c| format!("container {}", c.name));
+        let networks = state
+            .networks(labels)
+            .into_iter()
+            .map(|n| format!("network {}", n.name));
+        let volumes = state
+            .volumes(labels)
+            .into_iter()
+            .map(|v| format!("volume {}", v.name));
         containers.chain(networks).chain(volumes).collect()
     }
 
@@ -233,14 +260,27 @@ impl FakeEngine {
     ) -> Result<T> {
         let answer = {
             let state = &mut *self.lock();
-            let call = Call { op, target: target.to_owned() };
+            let call = Call {
+                op,
+                target: target.to_owned(),
+            };
             state.calls.push(call.clone());
             let nth = state.calls.len();
-            state.bells.iter().filter(|(at, _)| *at == nth).for_each(|(_, token)| token.cancel());
-            let way = state.rules.iter_mut().find_map(|(when, way)| when.meets(nth, &call).then_some(*way));
+            state
+                .bells
+                .iter()
+                .filter(|(at, _)| *at == nth)
+                .for_each(|(_, token)| token.cancel());
+            let way = state
+                .rules
+                .iter_mut()
+                .find_map(|(when, way)| when.meets(nth, &call).then_some(*way));
             match way {
                 None => Some(act(state, target)),
-                Some(Way::Refuse(fault)) => Some(Err((fault, "the engine was told to refuse this".to_owned()))),
+                Some(Way::Refuse(fault)) => Some(Err((
+                    fault,
+                    "the engine was told to refuse this".to_owned(),
+                ))),
                 Some(Way::Hang) => None,
                 Some(Way::Late(after)) => {
                     let engine = Arc::downgrade(&self.state);
@@ -257,7 +297,12 @@ impl FakeEngine {
         match answer {
             Some(answer) => {
                 sleep(LATENCY).await;
-                answer.map_err(|(fault, said)| RuntimeError { op, target: target.to_owned(), said, fault })
+                answer.map_err(|(fault, said)| RuntimeError {
+                    op,
+                    target: target.to_owned(),
+                    said,
+                    fault,
+                })
             }
             None => pending().await,
         }
@@ -267,21 +312,36 @@ impl FakeEngine {
 #[async_trait]
 impl Runtime for FakeEngine {
     async fn engine(&self) -> Result<Engine> {
-        let about =
-            Engine { name: "Fake 1.0".into(), api: "1.41".into(), cgroup_version: "1".into(), arch: "amd64".into(), host: Host::default() };
-        self.call("reach", "the container engine", move |_, _| Ok(about)).await
+        let about = Engine {
+            name: "Fake 1.0".into(),
+            api: "1.41".into(),
+            cgroup_version: "1".into(),
+            arch: "amd64".into(),
+            host: Host::default(),
+        };
+        self.call("reach", "the container engine", move |_, _| Ok(about))
+            .await
     }
 
     async fn containers(&self, labels: &[String]) -> Result<Vec<Container>> {
         let labels = labels.to_vec();
-        self.call("list containers", "", move |state, _| Ok(state.containers(&labels))).await
+        self.call("list containers", "", move |state, _| {
+            Ok(state.containers(&labels))
+        })
+        .await
     }
     async fn container(&self, name: &str) -> Result<Container> {
-        self.call("inspect container", name, |state, name| Ok(state.made(name)?.shown.clone())).await
+        self.call("inspect container", name, |state, name| {
+            Ok(state.made(name)?.shown.clone())
+        })
+        .await
     }
     async fn create(&self, spec: &ContainerSpec) -> Result<()> {
         let owned = spec.clone();
-        self.call("create container", &spec.name, |state, _| state.create(owned)).await
+        self.call("create container", &spec.name, |state, _| {
+            state.create(owned)
+        })
+        .await
     }
     async fn start(&self, name: &str) -> Result<()> {
         self.call("start container", name, State::start).await
@@ -334,26 +394,43 @@ impl Runtime for FakeEngine {
         .await
     }
     async fn logs(&self, name: &str, lines: usize) -> Result<String> {
-        self.call("read log", name, move |state, name| Ok(last_lines(&state.made(name)?.log, lines))).await
+        self.call("read log", name, move |state, name| {
+            Ok(last_lines(&state.made(name)?.log, lines))
+        })
+        .await
     }
 
     async fn put(&self, name: &str, tar: Tar) -> Result<()> {
         self.call("write files", name, |state, name| {
             let made = state.made(name)?;
-            made.files.extend(tar.read().and_then(|tar| files(&tar)).map_err(|e| (Fault::Other, e.to_string()))?);
+            made.files.extend(
+                tar.read()
+                    .and_then(|tar| files(&tar))
+                    .map_err(|e| (Fault::Other, e.to_string()))?,
+            );
             Ok(())
         })
         .await
     }
     async fn get(&self, name: &str, path: &str, to: &mut (dyn Write + Send)) -> Result<()> {
         let path = path.to_owned();
-        let tar = self.call("read files", name, move |state, name| state.get(name, &path)).await?;
-        let failed = |e: io::Error| RuntimeError { op: "read files", target: name.to_owned(), said: e.to_string(), fault: Fault::Other };
+        let tar = self
+            .call("read files", name, move |state, name| {
+                state.get(name, &path)
+            })
+            .await?;
+        let failed = |e: io::Error| RuntimeError {
+            op: "read files",
+            target: name.to_owned(),
+            said: e.to_string(),
+            fault: Fault::Other,
+        };
         to.write_all(&tar).map_err(failed)
     }
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec> {
         let (argv, program) = (argv.to_vec(), self.program.clone());
-        self.call("exec", name, |state, name| state.exec(name, argv, program)).await
+        self.call("exec", name, |state, name| state.exec(name, argv, program))
+            .await
     }
     async fn exec_code(&self, id: &str) -> Result<Option<i64>> {
         self.call("inspect exec", id, |state, id| {
@@ -365,16 +442,25 @@ impl Runtime for FakeEngine {
 
     async fn networks(&self, labels: &[String]) -> Result<Vec<Network>> {
         let labels = labels.to_vec();
-        self.call("list networks", "", move |state, _| Ok(state.networks(&labels))).await
+        self.call("list networks", "", move |state, _| {
+            Ok(state.networks(&labels))
+        })
+        .await
     }
     async fn create_network(&self, spec: &NetworkSpec) -> Result<()> {
         let owned = spec.clone();
         self.call("create network", &spec.name, move |state, name| {
             if state.networks.contains_key(name) {
-                return Err((Fault::NameTaken, format!("network with name {name} already exists")));
+                return Err((
+                    Fault::NameTaken,
+                    format!("network with name {name} already exists"),
+                ));
             }
             if state.networks.values().any(|n| n.subnet == owned.subnet) {
-                return Err((Fault::SubnetTaken, "Pool overlaps with other one on this address space".into()));
+                return Err((
+                    Fault::SubnetTaken,
+                    "Pool overlaps with other one on this address space".into(),
+                ));
             }
             state.networks.insert(name.to_owned(), owned);
             Ok(())
@@ -383,9 +469,16 @@ impl Runtime for FakeEngine {
     }
     async fn remove_network(&self, name: &str) -> Result<()> {
         self.call("remove network", name, |state, name| {
-            let uses = |c: &Made| c.network.as_ref().is_some_and(|(network, _)| network == name);
+            let uses = |c: &Made| {
+                c.network
+                    .as_ref()
+                    .is_some_and(|(network, _)| network == name)
+            };
             if state.containers.values().any(uses) {
-                return Err((Fault::Other, format!("error while removing network: network {name} has active endpoints")));
+                return Err((
+                    Fault::Other,
+                    format!("error while removing network: network {name} has active endpoints"),
+                ));
             }
             state.networks.remove(name);
             Ok(())
@@ -394,11 +487,18 @@ impl Runtime for FakeEngine {
     }
     async fn volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
         let labels = labels.to_vec();
-        self.call("list volumes", "", move |state, _| Ok(state.volumes(&labels))).await
+        self.call("list volumes", "", move |state, _| {
+            Ok(state.volumes(&labels))
+        })
+        .await
     }
     async fn remove_volume(&self, name: &str) -> Result<()> {
         self.call("remove volume", name, |state, name| {
-            if state.volumes.get(name).is_some_and(|(_, of)| state.containers.contains_key(of)) {
+            if state
+                .volumes
+                .get(name)
+                .is_some_and(|(_, of)| state.containers.contains_key(of))
+            {
                 return Err((Fault::Other, format!("remove {name}: volume is in use")));
             }
             state.volumes.remove(name);
@@ -410,12 +510,21 @@ impl Runtime for FakeEngine {
     async fn images(&self, labels: &[String]) -> Result<Vec<Image>> {
         let labels = labels.to_vec();
         self.call("list images", "", move |state, _| {
-            Ok(state.images.values().map(|(image, _)| image).filter(|i| carries(&i.labels, &labels)).cloned().collect())
+            Ok(state
+                .images
+                .values()
+                .map(|(image, _)| image)
+                .filter(|i| carries(&i.labels, &labels))
+                .cloned()
+                .collect())
         })
         .await
     }
     async fn image(&self, name: &str) -> Result<Option<Image>> {
-        self.call("inspect image", name, |state, name| Ok(state.images.get(name).map(|(image, _)| image.clone()))).await
+        self.call("inspect image", name, |state, name| {
+            Ok(state.images.get(name).map(|(image, _)| image.clone()))
+        })
+        .await
     }
     async fn load(&self, archive: &Path) -> Result<()> {
         let name = archive.file_stem().unwrap_or_default().to_string_lossy();
@@ -434,7 +543,10 @@ impl Runtime for FakeEngine {
     }
     async fn pull(&self, name: &str, _progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
         self.call("pull image", name, |state, name| {
-            let files = state.registry.get(name).ok_or_else(|| (Fault::NotFound, format!("manifest for {name} not found")))?;
+            let files = state
+                .registry
+                .get(name)
+                .ok_or_else(|| (Fault::NotFound, format!("manifest for {name} not found")))?;
             state.add_image(name, Labels::new(), files.clone());
             Ok(())
         })
@@ -463,30 +575,61 @@ impl Made {
 
 impl State {
     fn containers(&self, labels: &[String]) -> Vec<Container> {
-        self.containers.values().map(|made| &made.shown).filter(|c| carries(&c.labels, labels)).cloned().collect()
+        self.containers
+            .values()
+            .map(|made| &made.shown)
+            .filter(|c| carries(&c.labels, labels))
+            .cloned()
+            .collect()
     }
 
     fn networks(&self, labels: &[String]) -> Vec<Network> {
-        let shown = |n: &NetworkSpec| Network { name: n.name.clone(), labels: n.labels.clone(), subnet: Some(n.subnet.to_string()) };
-        self.networks.values().filter(|n| carries(&n.labels, labels)).map(shown).collect()
+        let shown = |n: &NetworkSpec| Network {
+            name: n.name.clone(),
+            labels: n.labels.clone(),
+            subnet: Some(n.subnet.to_string()),
+        };
+        self.networks
+            .values()
+            .filter(|n| carries(&n.labels, labels))
+            .map(shown)
+            .collect()
     }
 
     fn volumes(&self, labels: &[String]) -> Vec<Volume> {
-        self.volumes.values().map(|(volume, _)| volume).filter(|v| carries(&v.labels, labels)).cloned().collect()
+        self.volumes
+            .values()
+            .map(|(volume, _)| volume)
+            .filter(|v| carries(&v.labels, labels))
+            .cloned()
+            .collect()
     }
 
     fn create(&mut self, spec: ContainerSpec) -> Answer<()> {
-        let Some((_, files)) = self.images.get(&spec.image) else { return Err(no_such("image", &spec.image)) };
+        let Some((_, files)) = self.images.get(&spec.image) else {
+            return Err(no_such("image", &spec.image));
+        };
         if self.containers.contains_key(&spec.name) {
-            let said = format!("Conflict. The container name \"/{}\" is already in use by container \"0a1b\"", spec.name);
+            let said = format!(
+                "Conflict. The container name \"/{}\" is already in use by container \"0a1b\"",
+                spec.name
+            );
             return Err((Fault::NameTaken, said));
         }
-        if let Some((network, _)) = spec.network.as_ref().filter(|(name, _)| !self.networks.contains_key(name)) {
+        if let Some((network, _)) = spec
+            .network
+            .as_ref()
+            .filter(|(name, _)| !self.networks.contains_key(name))
+        {
             return Err((Fault::NotFound, format!("network {network} not found")));
         }
         for (at, _) in spec.volumes.iter().enumerate() {
-            let volume = Volume { name: format!("{}-{at}", spec.name), labels: spec.labels.clone() };
-            self.volumes.insert(volume.name.clone(), (volume, spec.name.clone()));
+            let volume = Volume {
+                name: format!("{}-{at}", spec.name),
+                labels: spec.labels.clone(),
+            };
+            self.volumes
+                .insert(volume.name.clone(), (volume, spec.name.clone()));
         }
         let shown = Container {
             id: String::new(),
@@ -498,19 +641,35 @@ impl State {
             address: spec.network.as_ref().map(|(_, address)| *address),
             ports: spec.ports,
         };
-        let made = Made { shown, network: spec.network, log: String::new(), files: files.clone(), processes: JoinSet::new() };
+        let made = Made {
+            shown,
+            network: spec.network,
+            log: String::new(),
+            files: files.clone(),
+            processes: JoinSet::new(),
+        };
         self.containers.insert(spec.name, made);
         Ok(())
     }
 
     fn start(&mut self, name: &str) -> Answer<()> {
-        let made = self.containers.get(name).ok_or_else(|| no_such("container", name))?;
+        let made = self
+            .containers
+            .get(name)
+            .ok_or_else(|| no_such("container", name))?;
         if made.runs() {
             return Ok(());
         }
         for other in self.containers.values().filter(|c| c.runs()) {
-            if let Some(port) = made.shown.ports.values().find(|p| other.shown.ports.values().any(|o| o == *p)) {
-                let said = format!("driver failed: Bind for 127.0.0.1:{port} failed: port is already allocated");
+            if let Some(port) = made
+                .shown
+                .ports
+                .values()
+                .find(|p| other.shown.ports.values().any(|o| o == *p))
+            {
+                let said = format!(
+                    "driver failed: Bind for 127.0.0.1:{port} failed: port is already allocated"
+                );
                 return Err((Fault::PortTaken, said));
             }
             if made.network.is_some() && made.network == other.network {
@@ -528,14 +687,26 @@ impl State {
 
     fn get(&mut self, name: &str, path: &str) -> Answer<Vec<u8>> {
         let files = &self.made(name)?.files;
-        let missing = || (Fault::NotFound, format!("Could not find the file {path} in container {name}"));
+        let missing = || {
+            (
+                Fault::NotFound,
+                format!("Could not find the file {path} in container {name}"),
+            )
+        };
         if let Some(dir) = path.strip_suffix("/.") {
-            let there = files.keys().any(|file| file.starts_with(&format!("{dir}/")));
-            return if there { Ok(Vec::from(*b"what is in it")) } else { Err(missing()) };
+            let there = files
+                .keys()
+                .any(|file| file.starts_with(&format!("{dir}/")));
+            return if there {
+                Ok(Vec::from(*b"what is in it"))
+            } else {
+                Err(missing())
+            };
         }
         let bytes = files.get(path).ok_or_else(missing)?;
         // paths in the archive are relative to the parent folder, as with Docker
-        let packed = Tar::of_file(path.rsplit('/').next().unwrap_or(path), 0o644, bytes).and_then(Tar::read);
+        let packed =
+            Tar::of_file(path.rsplit('/').next().unwrap_or(path), 0o644, bytes).and_then(Tar::read);
         packed.map_err(|e| (Fault::Other, e.to_string()))
     }
 
@@ -544,7 +715,13 @@ impl State {
         let made = self.running(name)?;
         let (input, theirs_in) = duplex(PIPE);
         let (theirs_out, output) = duplex(PIPE);
-        let process = Process { container: name.to_owned(), address: made.shown.address, argv, input: theirs_in, output: theirs_out };
+        let process = Process {
+            container: name.to_owned(),
+            address: made.shown.address,
+            argv,
+            input: theirs_in,
+            output: theirs_out,
+        };
         let code = Arc::new(Mutex::new(None));
         let ended = code.clone();
         made.processes.spawn(async move {
@@ -552,24 +729,41 @@ impl State {
             *lock(&ended) = Some(code);
         });
         self.execs.push(code);
-        let output = ReaderStream::with_capacity(output, PIPE).map(|piece| Ok((Pipe::Out, piece.unwrap_or_default())));
-        Ok(Exec { id, input: Box::pin(input), output: output.boxed() })
+        let output = ReaderStream::with_capacity(output, PIPE)
+            .map(|piece| Ok((Pipe::Out, piece.unwrap_or_default())));
+        Ok(Exec {
+            id,
+            input: Box::pin(input),
+            output: output.boxed(),
+        })
     }
 
     fn add_image(&mut self, name: &str, labels: Labels, files: Files) {
         let id = format!("sha256:{}", self.images.len());
         let arch = labels.get("arch").cloned().unwrap_or_default();
-        let image = Image { id, tags: vec![name.to_owned()], labels, created: 0, arch };
+        let image = Image {
+            id,
+            tags: vec![name.to_owned()],
+            labels,
+            created: 0,
+            arch,
+        };
         self.images.insert(name.to_owned(), (image, files));
     }
 
     fn made(&mut self, name: &str) -> Answer<&mut Made> {
-        self.containers.get_mut(name).ok_or_else(|| no_such("container", name))
+        self.containers
+            .get_mut(name)
+            .ok_or_else(|| no_such("container", name))
     }
 
     fn running(&mut self, name: &str) -> Answer<&mut Made> {
         let made = self.made(name)?;
-        if made.runs() { Ok(made) } else { Err((Fault::Other, format!("Container {name} is not running"))) }
+        if made.runs() {
+            Ok(made)
+        } else {
+            Err((Fault::Other, format!("Container {name} is not running")))
+        }
     }
 }
 

@@ -34,13 +34,20 @@ pub(super) struct Kubernetes {
 impl Kubernetes {
     /// `kubeadm init` makes it on this node. Pods that a test has declared not Ready stay so.
     pub(super) fn found(&mut self, node: &str, address: Option<Ipv4Addr>) {
-        *self = Self { unready: std::mem::take(&mut self.unready), ..Self::default() };
+        *self = Self {
+            unready: std::mem::take(&mut self.unready),
+            ..Self::default()
+        };
         self.add(node, address, false);
         self.start(node);
     }
 
     /// Adds a learner; etcd has one slot for them.
-    pub(super) fn add_learner(&mut self, node: &str, address: Option<Ipv4Addr>) -> Result<(), &'static str> {
+    pub(super) fn add_learner(
+        &mut self,
+        node: &str,
+        address: Option<Ipv4Addr>,
+    ) -> Result<(), &'static str> {
         if self.members.values().any(|m| m.learner) {
             return Err("etcdserver: too many learner members in cluster");
         }
@@ -49,14 +56,26 @@ impl Kubernetes {
     }
 
     fn add(&mut self, node: &str, address: Option<Ipv4Addr>, learner: bool) {
-        self.add_at(node, &format!("https://{}:2380", address.expect("nodes are in a network")), learner);
+        self.add_at(
+            node,
+            &format!("https://{}:2380", address.expect("nodes are in a network")),
+            learner,
+        );
     }
 
     fn add_at(&mut self, node: &str, url: &str, learner: bool) {
         self.ids += 1;
         let id = MemberId(self.ids);
         let peer_urls = vec![url.to_owned()];
-        self.members.insert(node.to_owned(), Member { id, name: String::new(), peer_urls, learner });
+        self.members.insert(
+            node.to_owned(),
+            Member {
+                id,
+                name: String::new(),
+                peer_urls,
+                learner,
+            },
+        );
     }
 
     pub(super) fn start(&mut self, node: &str) {
@@ -68,7 +87,8 @@ impl Kubernetes {
 
     /// The node's member, Node object and static pods will have this name.
     pub(super) fn rename(&mut self, node: &str, name: &str, address: Option<Ipv4Addr>) {
-        self.renamed.insert(node.to_owned(), (name.to_owned(), address));
+        self.renamed
+            .insert(node.to_owned(), (name.to_owned(), address));
     }
 
     fn name_of<'a>(&'a self, node: &'a str) -> &'a str {
@@ -77,21 +97,41 @@ impl Kubernetes {
 
     /// What etcd's manifest says on a node whose learner has just been added.
     pub(super) fn initial_cluster(&self, node: &str) -> Option<Notice> {
-        self.members.get(node).filter(|member| member.learner && !member.started())?;
-        let entries = self.members.iter().map(|(node, member)| format!("{}={}", self.name_of(node), member.peer_urls[0])).collect();
-        Some(Notice::InitialCluster { entries, name: Some(self.name_of(node).to_owned()) })
+        self.members
+            .get(node)
+            .filter(|member| member.learner && !member.started())?;
+        let entries = self
+            .members
+            .iter()
+            .map(|(node, member)| format!("{}={}", self.name_of(node), member.peer_urls[0]))
+            .collect();
+        Some(Notice::InitialCluster {
+            entries,
+            name: Some(self.name_of(node).to_owned()),
+        })
     }
 
     /// A node's etcd begins; the first one of an etcd alone founds it with those that are named.
     pub(super) fn spawn(&mut self, node: &str, argv: &[String]) {
-        let flag = |name: &str| argv.iter().find_map(|arg| arg.strip_prefix(&format!("--{name}="))).unwrap_or_default();
+        let flag = |name: &str| {
+            argv.iter()
+                .find_map(|arg| arg.strip_prefix(&format!("--{name}=")))
+                .unwrap_or_default()
+        };
         if flag("initial-cluster-state") == "new" && self.members.is_empty() {
-            for (name, url) in flag("initial-cluster").split(',').filter_map(|member| member.split_once('=')) {
+            for (name, url) in flag("initial-cluster")
+                .split(',')
+                .filter_map(|member| member.split_once('='))
+            {
                 self.add_at(name, url, false);
             }
         }
         let url = flag("initial-advertise-peer-urls");
-        let added = self.members.iter().find(|(_, m)| m.peer_urls.iter().any(|has| has == url)).map(|(key, _)| key.clone());
+        let added = self
+            .members
+            .iter()
+            .find(|(_, m)| m.peer_urls.iter().any(|has| has == url))
+            .map(|(key, _)| key.clone());
         if let Some(member) = added.and_then(|key| self.members.remove(&key)) {
             self.members.insert(node.to_owned(), member);
         }
@@ -110,19 +150,33 @@ impl Kubernetes {
 
     /// etcd's own rules, as far as the tests need them. A node is known by its URL.
     pub(super) fn change(&mut self, change: &MemberChange) -> Result<Vec<Member>, &'static str> {
-        let of = |members: &BTreeMap<String, Member>, id| members.iter().find(|(_, m)| m.id == id).map(|(node, _)| node.clone());
+        let of = |members: &BTreeMap<String, Member>, id| {
+            members
+                .iter()
+                .find(|(_, m)| m.id == id)
+                .map(|(node, _)| node.clone())
+        };
         match change {
-            MemberChange::Add { peer_url, .. } if self.members.values().any(|m| m.peer_urls.contains(peer_url)) => {
+            MemberChange::Add { peer_url, .. }
+                if self
+                    .members
+                    .values()
+                    .any(|m| m.peer_urls.contains(peer_url)) =>
+            {
                 return Err("etcdserver: Peer URLs already exists");
             }
             MemberChange::Add { learner: true, .. } if self.members.values().any(|m| m.learner) => {
                 return Err("etcdserver: too many learner members in cluster");
             }
-            MemberChange::Add { peer_url, learner } => self.add_at(&format!("at {peer_url}"), peer_url, *learner),
+            MemberChange::Add { peer_url, learner } => {
+                self.add_at(&format!("at {peer_url}"), peer_url, *learner)
+            }
             MemberChange::Promote { id } => {
                 let node = of(&self.members, *id).ok_or("etcdserver: member not found")?;
                 if !self.members[&node].started() {
-                    return Err("etcdserver: can only promote a learner member which is in sync with leader");
+                    return Err(
+                        "etcdserver: can only promote a learner member which is in sync with leader",
+                    );
                 }
                 self.promote(&node);
             }
@@ -133,7 +187,9 @@ impl Kubernetes {
             }
             MemberChange::Update { id, peer_url } => {
                 let node = of(&self.members, *id).ok_or("etcdserver: member not found")?;
-                self.members.entry(node).and_modify(|m| m.peer_urls = vec![peer_url.clone()]);
+                self.members
+                    .entry(node)
+                    .and_modify(|m| m.peer_urls = vec![peer_url.clone()]);
             }
         }
         Ok(self.list())
@@ -157,7 +213,12 @@ impl Kubernetes {
 
     /// Deletes the Node object with this name.
     pub(super) fn unregister(&mut self, name: &str) {
-        self.nodes = self.nodes.iter().filter(|node| self.name_of(node) != name).cloned().collect();
+        self.nodes = self
+            .nodes
+            .iter()
+            .filter(|node| self.name_of(node) != name)
+            .cloned()
+            .collect();
     }
 
     pub(super) fn is_registered(&self, node: &str) -> bool {
@@ -180,22 +241,40 @@ impl Kubernetes {
         }
         let ready = |node: &String| {
             let address = self.renamed.get(node).and_then(|(_, address)| *address);
-            let status =
-                json!({"addresses": [{"type": "InternalIP", "address": address}], "conditions": [{"type": "Ready", "status": "True"}]});
+            let status = json!({"addresses": [{"type": "InternalIP", "address": address}], "conditions": [{"type": "Ready", "status": "True"}]});
             json!({"metadata": {"name": self.name_of(node)}, "status": status})
         };
         match path {
-            _ if self.renamed.keys().any(|container| path.ends_with(container)) => Ok((404, "not found".into())),
-            "/readyz" => Ok((200, "ok".into())),
-            "/api/v1/nodes" => Ok((200, json!({"items": self.nodes.iter().map(ready).collect::<Vec<_>>()}).to_string())),
-            _ if path.ends_with("/cluster-info") && self.unready.contains("bootstrap-signer") => Ok((200, json!({"data": {}}).to_string())),
-            _ if path.ends_with("/cluster-info") => Ok((200, json!({"data": {"jws-kubeconfig-abcdef": "signature"}}).to_string())),
-            _ if path.starts_with("/api/v1/nodes/") => {
-                Ok((200, json!({"status": {"nodeInfo": {"kubeletVersion": "v1.37.2"}}}).to_string()))
+            _ if self
+                .renamed
+                .keys()
+                .any(|container| path.ends_with(container)) =>
+            {
+                Ok((404, "not found".into()))
             }
+            "/readyz" => Ok((200, "ok".into())),
+            "/api/v1/nodes" => Ok((
+                200,
+                json!({"items": self.nodes.iter().map(ready).collect::<Vec<_>>()}).to_string(),
+            )),
+            _ if path.ends_with("/cluster-info") && self.unready.contains("bootstrap-signer") => {
+                Ok((200, json!({"data": {}}).to_string()))
+            }
+            _ if path.ends_with("/cluster-info") => Ok((
+                200,
+                json!({"data": {"jws-kubeconfig-abcdef": "signature"}}).to_string(),
+            )),
+            _ if path.starts_with("/api/v1/nodes/") => Ok((
+                200,
+                json!({"status": {"nodeInfo": {"kubeletVersion": "v1.37.2"}}}).to_string(),
+            )),
             _ if path.starts_with("/api/v1/namespaces/kube-system/pods/") => {
                 let pod = path.rsplit('/').next().unwrap_or_default();
-                let ready = if self.unready.contains(pod) { "False" } else { "True" };
+                let ready = if self.unready.contains(pod) {
+                    "False"
+                } else {
+                    "True"
+                };
                 let status = json!({
                     "conditions": [{"type": "Ready", "status": ready}],
                     "containerStatuses": [{"image": "example.com/kube:v1.37.2"}],
@@ -214,7 +293,11 @@ impl Kubernetes {
 
     /// The same behind an API server.
     pub(super) fn store_by_api(&mut self) -> Result<&mut Store, String> {
-        if self.apis.is_empty() { Err("connection refused".into()) } else { Ok(&mut self.store) }
+        if self.apis.is_empty() {
+            Err("connection refused".into())
+        } else {
+            Ok(&mut self.store)
+        }
     }
 
     /// The member list as a voter gives it.
@@ -229,11 +312,19 @@ impl Kubernetes {
     /// A look at the member of `node`.
     pub(super) fn sample(&self, node: &str) -> EtcdSample {
         let own = self.members.get(node).filter(|m| m.started());
-        let status = own.map(|own| MemberStatus { id: own.id, leader: MemberId(1), term: 2, learner: own.learner, ..Default::default() });
+        let status = own.map(|own| MemberStatus {
+            id: own.id,
+            leader: MemberId(1),
+            term: 2,
+            learner: own.learner,
+            ..Default::default()
+        });
         EtcdSample {
             seen: Stamp::now(),
             members: own.filter(|own| !own.learner).map(|_| self.list()),
-            error: status.is_none().then(|| "127.0.0.1:2379: connection refused".to_owned()),
+            error: status
+                .is_none()
+                .then(|| "127.0.0.1:2379: connection refused".to_owned()),
             status,
             looks: 1,
             gap_ms: Some(50),

@@ -32,7 +32,10 @@ const AFTER: Duration = Duration::from_mins(10);
 /// A plan from a workflow's text.
 pub(crate) fn plan(text: &str) -> Plan {
     let loaded = kinder::plans_of_text("test.yaml".as_ref(), text, &Request::default());
-    let mut plan = loaded.unwrap_or_else(|problems| panic!("{problems}")).plans.remove(0);
+    let mut plan = loaded
+        .unwrap_or_else(|problems| panic!("{problems}"))
+        .plans
+        .remove(0);
     // hours of virtual time are made of calls otherwise
     plan.load.off |= !text.contains("load:");
     plan
@@ -52,7 +55,10 @@ pub(crate) fn workflow(name: &str, order: &str) -> Plan {
 
 /// A task with nothing but a step; [`with`] counts it.
 pub(crate) fn task(name: &str, step: Step) -> Task {
-    Task { timeout: Span(Duration::from_mins(5)), ..Task::new(name, step) }
+    Task {
+        timeout: Span(Duration::from_mins(5)),
+        ..Task::new(name, step)
+    }
 }
 
 /// A cluster `one` of three control planes and a worker that has joined, then these tasks.
@@ -62,7 +68,11 @@ pub(crate) fn with(tasks: Vec<Task>) -> Plan {
 
 /// The same of another size.
 pub(crate) fn with_size(control_planes: u8, workers: u8, tasks: Vec<Task>) -> Plan {
-    let join = if control_planes + workers > 1 { ", {name: join, join: {}}" } else { "" };
+    let join = if control_planes + workers > 1 {
+        ", {name: join, join: {}}"
+    } else {
+        ""
+    };
     let mut plan = plan(&format!(
         "{{version: 2, cluster: {{name: one, controlPlanes: {control_planes}, workers: {workers}, loadBalancer: true}},
           tasks: [{{name: init, init: {{}}}}{join}]}}"
@@ -111,27 +121,56 @@ pub(crate) struct Ran {
 impl Ran {
     /// How each task ended, in order. Exactly one end for each is checked by [`Rig::run`].
     pub(crate) fn outcomes(&self) -> Vec<Outcome> {
-        let end = |e: &Event| if let Event::TaskFinished { outcome, .. } = e { Some(outcome.clone()) } else { None };
+        let end = |e: &Event| {
+            if let Event::TaskFinished { outcome, .. } = e {
+                Some(outcome.clone())
+            } else {
+                None
+            }
+        };
         self.events.iter().filter_map(end).collect()
     }
 
     /// How the task of this name ended.
     pub(crate) fn outcome(&self, task: &str) -> Outcome {
-        let end =
-            |e: &Event| if let Event::TaskFinished { name, outcome, .. } = e { (name == task).then(|| outcome.clone()) } else { None };
-        self.events.iter().find_map(end).expect("a task of that name")
+        let end = |e: &Event| {
+            if let Event::TaskFinished { name, outcome, .. } = e {
+                (name == task).then(|| outcome.clone())
+            } else {
+                None
+            }
+        };
+        self.events
+            .iter()
+            .find_map(end)
+            .expect("a task of that name")
     }
 
     /// Notes and warnings.
     pub(crate) fn told(&self) -> String {
-        let text = |e: &Event| if let Event::Note { text } | Event::Warning { text } = e { Some(text.clone()) } else { None };
-        self.events.iter().filter_map(text).collect::<Vec<_>>().join("\n")
+        let text = |e: &Event| {
+            if let Event::Note { text } | Event::Warning { text } = e {
+                Some(text.clone())
+            } else {
+                None
+            }
+        };
+        self.events
+            .iter()
+            .filter_map(text)
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 
     /// Lines of commands: `node: line`, standard error with an exclamation mark.
     pub(crate) fn output(&self) -> Vec<String> {
         let line = |e: &Event| {
-            let Event::Output { node, error, line, .. } = e else { return None };
+            let Event::Output {
+                node, error, line, ..
+            } = e
+            else {
+                return None;
+            };
             Some(format!("{node}{} {line}", if *error { "!" } else { ":" }))
         };
         self.events.iter().filter_map(line).collect()
@@ -139,13 +178,28 @@ impl Ran {
 
     /// Why the first task failed that did.
     pub(crate) fn reason(&self) -> String {
-        let reason = |o: Outcome| if let Outcome::Failed { reason } = o { Some(reason) } else { None };
-        self.outcomes().into_iter().find_map(reason).unwrap_or_default()
+        let reason = |o: Outcome| {
+            if let Outcome::Failed { reason } = o {
+                Some(reason)
+            } else {
+                None
+            }
+        };
+        self.outcomes()
+            .into_iter()
+            .find_map(reason)
+            .unwrap_or_default()
     }
 
     /// What the last cleaning could not remove.
     pub(crate) fn told_left(&self) -> Vec<String> {
-        let left = |e: &Event| if let Event::Cleaned { left, .. } = e { Some(left.clone()) } else { None };
+        let left = |e: &Event| {
+            if let Event::Cleaned { left, .. } = e {
+                Some(left.clone())
+            } else {
+                None
+            }
+        };
         self.events.iter().rev().find_map(left).unwrap_or_default()
     }
 }
@@ -168,12 +222,22 @@ impl Rig {
         let nodes = Nodes::default();
         let engine = FakeEngine::new(Arc::new(nodes.clone()));
         engine.add_image("node", Labels::new(), files(version));
-        Self { engine, nodes, has_own_image: false }
+        Self {
+            engine,
+            nodes,
+            has_own_image: false,
+        }
     }
 
     /// With one more file in each node.
     pub(crate) fn add_to_image(&self, path: &str, text: &str) {
-        self.engine.add_image("node", Labels::new(), files("v1.36.3").into_iter().chain([(path.to_owned(), text.as_bytes().to_vec())]));
+        self.engine.add_image(
+            "node",
+            Labels::new(),
+            files("v1.36.3")
+                .into_iter()
+                .chain([(path.to_owned(), text.as_bytes().to_vec())]),
+        );
     }
 
     /// Runs a plan as the run `id`.
@@ -187,7 +251,14 @@ impl Rig {
     }
 
     /// Looks for what is left some time after the run; a real clock has none to spare.
-    pub(crate) async fn run_timed(&self, plan: &Plan, id: &str, stop: &Stop, retain: bool, after: Duration) -> Ran {
+    pub(crate) async fn run_timed(
+        &self,
+        plan: &Plan,
+        id: &str,
+        stop: &Stop,
+        retain: bool,
+        after: Duration,
+    ) -> Ran {
         let events = Bus::new();
         let mut heard = events.subscribe();
         let logs = tempfile::tempdir().expect("a folder");
@@ -209,7 +280,10 @@ impl Rig {
                 ..Images::default()
             },
             // any small file: nobody starts it
-            overrides: Overrides { joinder: Some(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml").into()), ..Overrides::default() },
+            overrides: Overrides {
+                joinder: Some(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml").into()),
+                ..Overrides::default()
+            },
             run: id.to_owned(),
             seed: 7,
             lifetime: Lifetime::Process,
@@ -225,7 +299,8 @@ impl Rig {
             observer: None,
             inspects_nodes: false,
             faults: Faults::default(),
-            kubeadm_overrides: KubeadmOverrides::of(plan.cluster.kubeadm.as_deref()).expect("checked"),
+            kubeadm_overrides: KubeadmOverrides::of(plan.cluster.kubeadm.as_deref())
+                .expect("checked"),
         };
         let began = Instant::now();
         let run = timeout(MOST, runner::run(plan, &mut world, stop, retain));
@@ -240,13 +315,32 @@ impl Rig {
             entries.push(next);
         }
         let told: Vec<Event> = entries.iter().map(|entry| entry.event.clone()).collect();
-        let mut finished: Vec<usize> =
-            told.iter().filter_map(|e| if let Event::TaskFinished { index, .. } = e { Some(*index) } else { None }).collect();
+        let mut finished: Vec<usize> = told
+            .iter()
+            .filter_map(|e| {
+                if let Event::TaskFinished { index, .. } = e {
+                    Some(*index)
+                } else {
+                    None
+                }
+            })
+            .collect();
         finished.sort_unstable();
         let all = plan.all_tasks().count();
-        assert_eq!(finished, (1..=all).collect::<Vec<_>>(), "each task is told to be finished exactly once");
+        assert_eq!(
+            finished,
+            (1..=all).collect::<Vec<_>>(),
+            "each task is told to be finished exactly once"
+        );
         let left = self.engine.holds(&[format!("{}={id}", label::RUN)]);
-        Ran { result, events: told, entries, took, left, kubeconfig: std::fs::read_to_string(kubeconfig).ok() }
+        Ran {
+            result,
+            events: told,
+            entries,
+            took,
+            left,
+            kubeconfig: std::fs::read_to_string(kubeconfig).ok(),
+        }
     }
 }
 

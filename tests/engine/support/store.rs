@@ -25,15 +25,25 @@ impl Store {
             }
             None => call.value = self.values.get(&call.key).copied(),
         }
-        ClientCall { ended: Stamp::now(), revision: self.revision, ..call }
+        ClientCall {
+            ended: Stamp::now(),
+            revision: self.revision,
+            ..call
+        }
     }
 
     /// All that is there, and a read of each register.
     pub(super) fn kept(&self, node: &str, _prefix: &str) -> Kept {
         let began = Stamp::now();
         let mut own: BTreeMap<String, Vec<(u64, u64)>> = BTreeMap::new();
-        for (key, value) in self.values.iter().filter(|(key, _)| key.starts_with("own/")) {
-            let before = key.trim_end_matches(|c: char| c.is_ascii_digit()).to_owned();
+        for (key, value) in self
+            .values
+            .iter()
+            .filter(|(key, _)| key.starts_with("own/"))
+        {
+            let before = key
+                .trim_end_matches(|c: char| c.is_ascii_digit())
+                .to_owned();
             own.entry(before).or_default().push((*value, *value));
         }
         for ranges in own.values_mut() {
@@ -41,11 +51,29 @@ impl Store {
         }
         let register = |n| {
             let key = numbers::register(n);
-            let (value, client, node) = (self.values.get(&key).copied(), "judge".to_owned(), node.to_owned());
+            let (value, client, node) = (
+                self.values.get(&key).copied(),
+                "judge".to_owned(),
+                node.to_owned(),
+            );
             let (began, ended) = (Stamp::now(), Stamp::now());
-            ClientCall { client, node, op: Op::Read, key, value, began, ended, end: CallEnd::Ok, revision: self.revision }
+            ClientCall {
+                client,
+                node,
+                op: Op::Read,
+                key,
+                value,
+                began,
+                ended,
+                end: CallEnd::Ok,
+                revision: self.revision,
+            }
         };
-        Kept { began, own, registers: (0..numbers::REGISTERS).map(register).collect() }
+        Kept {
+            began,
+            own,
+            registers: (0..numbers::REGISTERS).map(register).collect(),
+        }
     }
 
     /// Somebody else takes what begins so away.
@@ -56,7 +84,11 @@ impl Store {
 
 /// A call that nobody took.
 pub(super) fn failed(load: &Load, n: u64, why: String) -> ClientCall {
-    ClientCall { ended: Stamp::now(), end: CallEnd::Failed { why }, ..blank(load, n) }
+    ClientCall {
+        ended: Stamp::now(),
+        end: CallEnd::Failed { why },
+        ..blank(load, n)
+    }
 }
 
 fn blank(load: &Load, n: u64) -> ClientCall {
@@ -70,5 +102,15 @@ fn blank(load: &Load, n: u64) -> ClientCall {
         Client::ApiReader { .. } => (Op::Read, "config-map".into(), None),
     };
     let (client, node) = (load.name.clone(), load.node.clone());
-    ClientCall { client, node, op, key, value, began: Stamp::now(), ended: Stamp::now(), end: CallEnd::Ok, revision: 0 }
+    ClientCall {
+        client,
+        node,
+        op,
+        key,
+        value,
+        began: Stamp::now(),
+        ended: Stamp::now(),
+        end: CallEnd::Ok,
+        revision: 0,
+    }
 }

@@ -15,8 +15,14 @@ pub(crate) async fn show(mut entry: mpsc::UnboundedReceiver<Entry>, several: boo
         if matches!(entry.event, Event::KubeadmPhase { .. }) || (dry_run && !is_plan) {
             continue;
         }
-        if let Event::KubeadmLine { node, line, .. } | Event::Output { node, line, .. } = &entry.event {
-            let node = if several { format!("{node}: ") } else { String::new() };
+        if let Event::KubeadmLine { node, line, .. } | Event::Output { node, line, .. } =
+            &entry.event
+        {
+            let node = if several {
+                format!("{node}: ")
+            } else {
+                String::new()
+            };
             // a reader that stops early (`| head`) must not stop the action
             let _ = show::document(&format!("{node}{line}\n"));
         } else if let Event::KubeadmStarted { node, argv } = &entry.event {

@@ -28,10 +28,16 @@ const UPGRADE: &str = "Each node needs /kinder/upgrade/version and /kinder/upgra
 #[derive(Debug, Subcommand)]
 pub(crate) enum Do {
     /// Show nodes, pods, images and etcd members
-    #[command(after_help = "Examples:\n  joinder do cluster-info --name b", mut_args(hide_ignored(Action::ClusterInfo)))]
+    #[command(
+        after_help = "Examples:\n  joinder do cluster-info --name b",
+        mut_args(hide_ignored(Action::ClusterInfo))
+    )]
     ClusterInfo(DoArgs),
     /// Copy the first control plane's certificate authorities to the others
-    #[command(after_help = "Examples:\n  joinder do copy-certs --name b", mut_args(hide_ignored(Action::CopyCerts)))]
+    #[command(
+        after_help = "Examples:\n  joinder do copy-certs --name b",
+        mut_args(hide_ignored(Action::CopyCerts))
+    )]
     CopyCerts(DoArgs),
     /// Write kubeadm's configuration into the nodes without running kubeadm
     #[command(
@@ -55,7 +61,10 @@ pub(crate) enum Do {
     #[command(after_help = UPGRADE, mut_args(hide_ignored(Action::KubeadmUpgrade)))]
     KubeadmUpgrade(DoArgs),
     /// Update the load balancer's list of control planes
-    #[command(after_help = "Examples:\n  joinder do loadbalancer --name b", mut_args(hide_ignored(Action::LoadBalancer)))]
+    #[command(
+        after_help = "Examples:\n  joinder do loadbalancer --name b",
+        mut_args(hide_ignored(Action::LoadBalancer))
+    )]
     #[command(name = "loadbalancer")]
     LoadBalancer(DoArgs),
     /// Sign all certificates before kubeadm init, then remove the CA's key
@@ -65,7 +74,10 @@ pub(crate) enum Do {
     )]
     SetupExternalCa(DoArgs),
     /// Test a service and cluster DNS from each node
-    #[command(after_help = "Examples:\n  joinder do smoke-test --wait 1m", mut_args(hide_ignored(Action::SmokeTest)))]
+    #[command(
+        after_help = "Examples:\n  joinder do smoke-test --wait 1m",
+        mut_args(hide_ignored(Action::SmokeTest))
+    )]
     SmokeTest(DoArgs),
 }
 
@@ -156,7 +168,9 @@ enum NodeOrder {
 /// Go's format, as in kinder.
 fn duration(text: &str) -> Result<Duration, String> {
     let nanos = crate::kinder::go_duration(text)?;
-    u64::try_from(nanos).map(Duration::from_nanos).map_err(|_| "it cannot be negative".into())
+    u64::try_from(nanos)
+        .map(Duration::from_nanos)
+        .map_err(|_| "it cannot be negative".into())
 }
 
 pub(crate) async fn act(what: Do) -> Ended {
@@ -175,7 +189,14 @@ pub(crate) async fn act(what: Do) -> Ended {
     let done = action::act(action, options, &runtime, &events, &signals.stop).await;
     events.close();
     shows.join_all().await;
-    signals.end(done.map_err(|e| if e.is_unusable() { Exit::BadEnvironment } else { Exit::Failed }.because(e)))?;
+    signals.end(done.map_err(|e| {
+        if e.is_unusable() {
+            Exit::BadEnvironment
+        } else {
+            Exit::Failed
+        }
+        .because(e)
+    }))?;
     Ok(signals.or(Exit::Passed))
 }
 
@@ -195,16 +216,23 @@ fn options(args: &DoArgs) -> anyhow::Result<Options> {
         patches: true,
         ..KubeadmOverrides::default()
     };
-    if kubeadm_overrides.encryption.is_some() && kubeadm_overrides.config_api.as_deref() == Some("v1beta3") {
-        bail!("--kubeadm-encryption-algorithm is not supported by v1beta3 of kubeadm's configuration");
+    if kubeadm_overrides.encryption.is_some()
+        && kubeadm_overrides.config_api.as_deref() == Some("v1beta3")
+    {
+        bail!(
+            "--kubeadm-encryption-algorithm is not supported by v1beta3 of kubeadm's configuration"
+        );
     }
     if let Some(algorithm) = &kubeadm_overrides.encryption {
         check_key_algorithm(algorithm)?;
     }
     for file in &args.config_patch {
-        let documents = crate::sys::input::read_to_string(file, crate::workflow::limits::FILE_SIZE.max as u64)
-            .with_context(|| format!("cannot read {}", file.display()))?;
-        kubeadm_overrides.patch(&documents).map_err(|why| anyhow!("{}: {why}", file.display()))?;
+        let documents =
+            crate::sys::input::read_to_string(file, crate::workflow::limits::FILE_SIZE.max as u64)
+                .with_context(|| format!("cannot read {}", file.display()))?;
+        kubeadm_overrides
+            .patch(&documents)
+            .map_err(|why| anyhow!("{}: {why}", file.display()))?;
     }
     Ok(Options {
         name: args.cluster.name.clone(),
@@ -229,52 +257,123 @@ type IsSet = fn(&DoArgs) -> bool;
 
 /// Flags that only some actions read: the flag, whether it was set, and the actions.
 const READ_BY: [(&str, IsSet, &[Action]); 14] = {
-    use Action::{KubeadmConfig as Config, KubeadmInit as Init, KubeadmJoin as Join, KubeadmReset as Reset, KubeadmUpgrade as Upgrade};
+    use Action::{
+        KubeadmConfig as Config, KubeadmInit as Init, KubeadmJoin as Join, KubeadmReset as Reset,
+        KubeadmUpgrade as Upgrade,
+    };
     use Action::{SetupExternalCa, SmokeTest};
     [
-        ("only-node", |args| args.only_node.is_some(), &[Join, Upgrade, Reset, Config]),
+        (
+            "only-node",
+            |args| args.only_node.is_some(),
+            &[Join, Upgrade, Reset, Config],
+        ),
         ("use-phases", |args| args.use_phases, &[Init, Join]),
-        ("upgrade-version", |args| args.upgrade_version.is_some(), &[Upgrade]),
-        ("copy-certs", |args| args.copy_certs.is_some(), &[Init, Join, Config]),
-        ("discovery-mode", |args| args.discovery_mode.is_some(), &[Join, Config]),
-        ("wait", |args| args.wait.is_some(), &[Init, Join, Upgrade, SmokeTest]),
-        ("kubeadm-verbosity", |args| args.kubeadm_verbosity.is_some(), &[Init, Join, Reset, Upgrade, SetupExternalCa]),
-        ("patches", |args| args.patches.is_some(), &[Init, Join, Upgrade]),
-        ("ignore-preflight-errors", |args| args.ignore_preflight_errors.is_some(), &[Init, Join, Upgrade, Config]),
-        ("kubeadm-config-version", |args| args.kubeadm_config_version.is_some(), &[Init, Join, Config]),
-        ("kubeadm-feature-gate", |args| !args.kubeadm_feature_gate.is_empty(), &[Init, Config, SetupExternalCa]),
-        ("kubeadm-encryption-algorithm", |args| args.kubeadm_encryption_algorithm.is_some(), &[Init, Config, SetupExternalCa]),
+        (
+            "upgrade-version",
+            |args| args.upgrade_version.is_some(),
+            &[Upgrade],
+        ),
+        (
+            "copy-certs",
+            |args| args.copy_certs.is_some(),
+            &[Init, Join, Config],
+        ),
+        (
+            "discovery-mode",
+            |args| args.discovery_mode.is_some(),
+            &[Join, Config],
+        ),
+        (
+            "wait",
+            |args| args.wait.is_some(),
+            &[Init, Join, Upgrade, SmokeTest],
+        ),
+        (
+            "kubeadm-verbosity",
+            |args| args.kubeadm_verbosity.is_some(),
+            &[Init, Join, Reset, Upgrade, SetupExternalCa],
+        ),
+        (
+            "patches",
+            |args| args.patches.is_some(),
+            &[Init, Join, Upgrade],
+        ),
+        (
+            "ignore-preflight-errors",
+            |args| args.ignore_preflight_errors.is_some(),
+            &[Init, Join, Upgrade, Config],
+        ),
+        (
+            "kubeadm-config-version",
+            |args| args.kubeadm_config_version.is_some(),
+            &[Init, Join, Config],
+        ),
+        (
+            "kubeadm-feature-gate",
+            |args| !args.kubeadm_feature_gate.is_empty(),
+            &[Init, Config, SetupExternalCa],
+        ),
+        (
+            "kubeadm-encryption-algorithm",
+            |args| args.kubeadm_encryption_algorithm.is_some(),
+            &[Init, Config, SetupExternalCa],
+        ),
         ("order", |args| args.order.is_some(), &[Join]),
-        ("config-patch", |args| !args.config_patch.is_empty(), &[Init, Join, Upgrade, Config, SetupExternalCa]),
+        (
+            "config-patch",
+            |args| !args.config_patch.is_empty(),
+            &[Init, Join, Upgrade, Config, SetupExternalCa],
+        ),
     ]
 };
 
 /// Flags that were set and that the action ignores.
 fn ignored(action: Action, args: &DoArgs) -> Vec<&'static str> {
-    READ_BY.iter().filter(|(_, is_set, by)| is_set(args) && !by.contains(&action)).map(|(flag, ..)| *flag).collect()
+    READ_BY
+        .iter()
+        .filter(|(_, is_set, by)| is_set(args) && !by.contains(&action))
+        .map(|(flag, ..)| *flag)
+        .collect()
 }
 
 /// Leaves flags that the action ignores out of its help.
 fn hide_ignored(action: Action) -> impl FnMut(Arg) -> Arg {
     move |arg| {
-        let is_ignored = READ_BY.iter().any(|(flag, _, by)| arg.get_long() == Some(flag) && !by.contains(&action));
+        let is_ignored = READ_BY
+            .iter()
+            .any(|(flag, _, by)| arg.get_long() == Some(flag) && !by.contains(&action));
         if is_ignored { arg.hide(true) } else { arg }
     }
 }
 
 fn list(text: &str) -> Vec<String> {
-    text.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect()
+    text.split(',')
+        .map(str::trim)
+        .filter(|name| !name.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Reads feature gates such as `A=true`, also in quotes.
 fn gates(given: &[String]) -> anyhow::Result<Vec<(String, bool)>> {
-    let all = given.iter().flat_map(|text| list(text.trim().trim_matches(['"', '\'']))).collect::<Vec<_>>();
+    let all = given
+        .iter()
+        .flat_map(|text| list(text.trim().trim_matches(['"', '\''])))
+        .collect::<Vec<_>>();
     let gate = |text: &String| {
         let (name, on) = text.split_once('=')?;
-        Some((name.trim().to_owned(), on.trim().to_ascii_lowercase().parse().ok()?))
+        Some((
+            name.trim().to_owned(),
+            on.trim().to_ascii_lowercase().parse().ok()?,
+        ))
     };
     all.iter()
-        .map(|text| gate(text).ok_or_else(|| anyhow!("--kubeadm-feature-gate {text:?}: write it as NAME=true or NAME=false")))
+        .map(|text| {
+            gate(text).ok_or_else(|| {
+                anyhow!("--kubeadm-feature-gate {text:?}: write it as NAME=true or NAME=false")
+            })
+        })
         .collect()
 }
 
@@ -284,7 +383,10 @@ fn patches(dir: &str) -> std::io::Result<Vec<(String, Vec<u8>)>> {
     for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
         if entry.path().is_file() {
-            files.push((entry.file_name().to_string_lossy().into_owned(), std::fs::read(entry.path())?));
+            files.push((
+                entry.file_name().to_string_lossy().into_owned(),
+                std::fs::read(entry.path())?,
+            ));
         }
     }
     files.sort();
@@ -300,8 +402,12 @@ mod tests {
 
     fn parsed(words: &str) -> (Action, DoArgs) {
         let words = ["joinder", "do"].into_iter().chain(words.split(' '));
-        let matches = Cli::command().try_get_matches_from(words).unwrap_or_else(|e| panic!("{e}"));
-        let Command::Do(what) = Cli::from_arg_matches(&matches).expect("fine").command else { panic!("do") };
+        let matches = Cli::command()
+            .try_get_matches_from(words)
+            .unwrap_or_else(|e| panic!("{e}"));
+        let Command::Do(what) = Cli::from_arg_matches(&matches).expect("fine").command else {
+            panic!("do")
+        };
         what.parts()
     }
 
@@ -323,7 +429,12 @@ mod tests {
             ("kubeadm-upgrade", 7),
         ] {
             let (action, args) = parsed(&format!("{action} {all}"));
-            assert_eq!(14 - ignored(action, &args).len(), read, "{action:?}: {:?}", ignored(action, &args));
+            assert_eq!(
+                14 - ignored(action, &args).len(),
+                read,
+                "{action:?}: {:?}",
+                ignored(action, &args)
+            );
         }
         let (action, args) = parsed("cluster-info");
         assert!(ignored(action, &args).is_empty());
@@ -332,32 +443,69 @@ mod tests {
     #[test]
     fn defaults_are_kinders() {
         let options = options(&parsed("kubeadm-join").1).expect("fine");
-        assert_eq!((options.wait, options.order, options.only_node, options.dry_run), (WAIT, Order::Serial, None, false));
+        assert_eq!(
+            (
+                options.wait,
+                options.order,
+                options.only_node,
+                options.dry_run
+            ),
+            (WAIT, Order::Serial, None, false)
+        );
         let kubeadm_overrides = options.kubeadm_overrides;
         assert_eq!(
-            (kubeadm_overrides.level(), kubeadm_overrides.copy_certs, kubeadm_overrides.discovery),
+            (
+                kubeadm_overrides.level(),
+                kubeadm_overrides.copy_certs,
+                kubeadm_overrides.discovery
+            ),
             (0, CopyCerts::Manual, Some(DiscoveryMode::Token))
         );
-        assert!(kubeadm_overrides.ignored.is_none() && kubeadm_overrides.gates.is_empty() && !kubeadm_overrides.phases);
+        assert!(
+            kubeadm_overrides.ignored.is_none()
+                && kubeadm_overrides.gates.is_empty()
+                && !kubeadm_overrides.phases
+        );
     }
 
     #[test]
     fn gates_stand_in_quotes_and_there_may_be_several() {
-        let (_, args) = parsed("kubeadm-init --kubeadm-feature-gate=\"RootlessControlPlane=true\" --kubeadm-feature-gate A=false,B=True");
+        let (_, args) = parsed(
+            "kubeadm-init --kubeadm-feature-gate=\"RootlessControlPlane=true\" --kubeadm-feature-gate A=false,B=True",
+        );
         let gates = options(&args).expect("fine").kubeadm_overrides.gates;
-        assert_eq!(gates, [("RootlessControlPlane".to_owned(), true), ("A".into(), false), ("B".into(), true)]);
+        assert_eq!(
+            gates,
+            [
+                ("RootlessControlPlane".to_owned(), true),
+                ("A".into(), false),
+                ("B".into(), true)
+            ]
+        );
         let (_, args) = parsed("kubeadm-init --kubeadm-feature-gate A");
-        assert!(options(&args).expect_err("wrong").to_string().contains("NAME=true"));
+        assert!(
+            options(&args)
+                .expect_err("wrong")
+                .to_string()
+                .contains("NAME=true")
+        );
     }
 
     #[test]
     fn what_is_ignored_in_preflight_and_waited_for_is_read_as_kinder_does() {
-        let (_, args) = parsed("kubeadm-init --ignore-preflight-errors=Swap,KubeletVersion, --wait 1m30s");
+        let (_, args) =
+            parsed("kubeadm-init --ignore-preflight-errors=Swap,KubeletVersion, --wait 1m30s");
         let options = options(&args).expect("fine");
-        assert_eq!(options.kubeadm_overrides.ignored, Some(vec!["Swap".into(), "KubeletVersion".into()]));
+        assert_eq!(
+            options.kubeadm_overrides.ignored,
+            Some(vec!["Swap".into(), "KubeletVersion".into()])
+        );
         assert_eq!(options.wait, Duration::from_secs(90));
         let wrong = ["joinder", "do", "kubeadm-init", "--wait", "90"];
-        assert!(Cli::command().try_get_matches_from(wrong).is_err(), "a length of time has a unit");
+        assert!(
+            Cli::command().try_get_matches_from(wrong).is_err(),
+            "a length of time has a unit"
+        );
     }
 
     #[test]
@@ -368,15 +516,30 @@ mod tests {
         let at = dir.path().display().to_string();
         let (_, args) = parsed(&format!("kubeadm-init --patches {at}"));
         let patches = options(&args).expect("fine").patches;
-        assert_eq!(patches.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(), ["bad.yaml", "etcd.json"]);
+        assert_eq!(
+            patches
+                .iter()
+                .map(|(name, _)| name.as_str())
+                .collect::<Vec<_>>(),
+            ["bad.yaml", "etcd.json"]
+        );
         for (words, says) in [
             (format!("--config-patch {at}/bad.yaml"), "Pod is not one of"),
             (format!("--config-patch {at}/none.yaml"), "cannot read"),
             (format!("--patches {at}/none"), "cannot read"),
-            ("--kubeadm-encryption-algorithm ML-DSA-65".into(), "cannot read ML-DSA-65 keys"),
-            ("--kubeadm-encryption-algorithm ECDSA-P384 --kubeadm-config-version v1beta3".into(), "v1beta3"),
+            (
+                "--kubeadm-encryption-algorithm ML-DSA-65".into(),
+                "cannot read ML-DSA-65 keys",
+            ),
+            (
+                "--kubeadm-encryption-algorithm ECDSA-P384 --kubeadm-config-version v1beta3".into(),
+                "v1beta3",
+            ),
         ] {
-            let why = format!("{:#}", options(&parsed(&format!("kubeadm-init {words}")).1).expect_err("wrong"));
+            let why = format!(
+                "{:#}",
+                options(&parsed(&format!("kubeadm-init {words}")).1).expect_err("wrong")
+            );
             assert!(why.contains(says), "{words}: {why}");
         }
     }

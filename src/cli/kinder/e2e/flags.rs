@@ -11,7 +11,10 @@ impl Flags {
     pub(crate) fn read(text: &str) -> anyhow::Result<Self> {
         let mut flags = Self::default();
         for word in text.split_ascii_whitespace() {
-            match word.strip_prefix("--").and_then(|word| word.split_once('=')) {
+            match word
+                .strip_prefix("--")
+                .and_then(|word| word.split_once('='))
+            {
                 Some((name, value)) if !name.is_empty() => flags.set(name, value),
                 _ => bail!("{word:?}: write each flag as --NAME=VALUE, without spaces"),
             }
@@ -38,12 +41,18 @@ impl Flags {
 
     /// Adds an alternative to an existing pattern.
     pub(crate) fn or(&mut self, name: &str, pattern: &str) {
-        let both = self.0.iter().find(|(known, _)| known == name).map(|(_, known)| format!("{known}|{pattern}"));
+        let both = self
+            .0
+            .iter()
+            .find(|(known, _)| known == name)
+            .map(|(_, known)| format!("{known}|{pattern}"));
         self.set(name, both.as_deref().unwrap_or(pattern));
     }
 
     pub(crate) fn words(&self) -> impl Iterator<Item = String> {
-        self.0.iter().map(|(name, value)| format!("--{name}={value}"))
+        self.0
+            .iter()
+            .map(|(name, value)| format!("--{name}={value}"))
     }
 }
 

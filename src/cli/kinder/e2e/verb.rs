@@ -37,10 +37,22 @@ struct SuiteArgs {
     #[arg(long, value_name = "DIR")]
     kube_root: Option<String>,
     /// Flags for ginkgo, separated by spaces, as in '--focus=x --v=true'
-    #[arg(long, value_name = "FLAGS", allow_hyphen_values = true, default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "FLAGS",
+        allow_hyphen_values = true,
+        default_value = "",
+        hide_default_value = true
+    )]
     ginkgo_flags: String,
     /// Flags for the test suite, separated by spaces, as in '--report-dir=a --report-prefix=b'
-    #[arg(long, value_name = "FLAGS", allow_hyphen_values = true, default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "FLAGS",
+        allow_hyphen_values = true,
+        default_value = "",
+        hide_default_value = true
+    )]
     test_flags: String,
     /// The kubeconfig for the test suite [default: the cluster's]
     #[arg(long, value_name = "FILE")]
@@ -92,10 +104,18 @@ pub(crate) struct E2eKubeadmArgs {
 /// The newest program of this name.
 fn find(name: &str, root: &Path) -> Option<PathBuf> {
     let platform = format!("platforms/linux/{}", arch());
-    let dirs = ["_output/bin", "_output/dockerized/bin", "_output/dockerized/go/bin", "_output/local/bin", "_output/local/bin/go"];
+    let dirs = [
+        "_output/bin",
+        "_output/dockerized/bin",
+        "_output/dockerized/go/bin",
+        "_output/local/bin",
+        "_output/local/bin/go",
+    ];
     // the last two are the layout of a release's test archive
     let dirs = dirs.into_iter().chain([platform.as_str(), "test/bin", ""]);
-    let there = dirs.map(|dir| root.join(dir).join(name)).filter(|path| executable(path));
+    let there = dirs
+        .map(|dir| root.join(dir).join(name))
+        .filter(|path| executable(path));
     there.max_by_key(|path| path.metadata().and_then(|found| found.modified()).ok())
 }
 
@@ -132,9 +152,18 @@ pub(crate) async fn kubeadm(args: &E2eKubeadmArgs) -> Ended {
 }
 
 /// `target` is the test suite in Kubernetes' Makefile.
-async fn run(args: &SuiteArgs, target: &str, complete: impl FnOnce(&mut Flags, &mut Flags)) -> Ended {
-    let flags = |flag: &'static str, text: &str| Flags::read(text).map_err(|e| Exit::BadCommandLine.because(e.context(flag)));
-    let (mut ginkgo, mut suite) = (flags("--ginkgo-flags", &args.ginkgo_flags)?, flags("--test-flags", &args.test_flags)?);
+async fn run(
+    args: &SuiteArgs,
+    target: &str,
+    complete: impl FnOnce(&mut Flags, &mut Flags),
+) -> Ended {
+    let flags = |flag: &'static str, text: &str| {
+        Flags::read(text).map_err(|e| Exit::BadCommandLine.because(e.context(flag)))
+    };
+    let (mut ginkgo, mut suite) = (
+        flags("--ginkgo-flags", &args.ginkgo_flags)?,
+        flags("--test-flags", &args.test_flags)?,
+    );
     ginkgo.set("no-color", "true");
     complete(&mut ginkgo, &mut suite);
     let signals = Signals::listen();
@@ -142,11 +171,20 @@ async fn run(args: &SuiteArgs, target: &str, complete: impl FnOnce(&mut Flags, &
     Ok(signals.or(Exit::Passed))
 }
 
-async fn tested(args: &SuiteArgs, target: &str, ginkgo: &Flags, mut suite: Flags, signals: &Signals) -> Result<(), Failure> {
+async fn tested(
+    args: &SuiteArgs,
+    target: &str,
+    ginkgo: &Flags,
+    mut suite: Flags,
+    signals: &Signals,
+) -> Result<(), Failure> {
     if !suite.has("kubeconfig") {
         let file = match args.kubeconfig.clone().filter(|file| !file.is_empty()) {
             Some(file) => file,
-            None => kubeconfig(&args.cluster.name, signals).await?.display().to_string(),
+            None => kubeconfig(&args.cluster.name, signals)
+                .await?
+                .display()
+                .to_string(),
         };
         suite.set("kubeconfig", &file);
     }
@@ -154,9 +192,20 @@ async fn tested(args: &SuiteArgs, target: &str, ginkgo: &Flags, mut suite: Flags
         Some(root) => PathBuf::from(root),
         None => sources(signals).await?,
     };
-    let mut argv = vec![program("github.com/onsi/ginkgo/v2/ginkgo", &root, args.dry_run, signals).await?];
+    let mut argv = vec![
+        program(
+            "github.com/onsi/ginkgo/v2/ginkgo",
+            &root,
+            args.dry_run,
+            signals,
+        )
+        .await?,
+    ];
     argv.extend(ginkgo.words());
-    argv.extend([program(target, &root, args.dry_run, signals).await?, "--".to_owned()]);
+    argv.extend([
+        program(target, &root, args.dry_run, signals).await?,
+        "--".to_owned(),
+    ]);
     argv.extend(suite.words());
     go(&argv, args.dry_run, signals).await
 }
@@ -165,10 +214,19 @@ async fn tested(args: &SuiteArgs, target: &str, ginkgo: &Flags, mut suite: Flags
 async fn kubeconfig(name: &str, signals: &Signals) -> anyhow::Result<PathBuf> {
     let (runtime, _) = signals.engine().await?;
     let found = cluster::find(runtime.as_ref(), name).await?;
-    let told = found.nodes.first().and_then(|node| node.labels.get(label::KUBECONFIG)).map(PathBuf::from);
-    let file = told.or_else(|| kinder::kubeconfig_file(name)).context(EnvironmentError(kinder::NO_HOME.into()))?;
+    let told = found
+        .nodes
+        .first()
+        .and_then(|node| node.labels.get(label::KUBECONFIG))
+        .map(PathBuf::from);
+    let file = told
+        .or_else(|| kinder::kubeconfig_file(name))
+        .context(EnvironmentError(kinder::NO_HOME.into()))?;
     if !file.is_file() {
-        let why = format!("cluster {name:?} has no kubeconfig {}; run kubeadm init first, or set --kubeconfig", file.display());
+        let why = format!(
+            "cluster {name:?} has no kubeconfig {}; run kubeadm init first, or set --kubeconfig",
+            file.display()
+        );
         return Err(EnvironmentError(why).into());
     }
     Ok(file)
@@ -178,7 +236,11 @@ async fn kubeconfig(name: &str, signals: &Signals) -> anyhow::Result<PathBuf> {
 async fn sources(signals: &Signals) -> anyhow::Result<PathBuf> {
     let mut all = env::var("GOPATH").unwrap_or_default();
     if all.is_empty() {
-        let program = Program { program: "go".into(), args: vec!["env".into(), "GOPATH".into()], ..Program::default() };
+        let program = Program {
+            program: "go".into(),
+            args: vec!["env".into(), "GOPATH".into()],
+            ..Program::default()
+        };
         process::run(&program, GRACE, &signals.stop, |pipe, line, _| {
             if pipe == Pipe::Out {
                 all += &line;
@@ -186,17 +248,29 @@ async fn sources(signals: &Signals) -> anyhow::Result<PathBuf> {
         })
         .await;
     }
-    let mut dirs = all.split(':').filter(|dir| !dir.is_empty()).map(|dir| Path::new(dir).join("src/k8s.io/kubernetes"));
+    let mut dirs = all
+        .split(':')
+        .filter(|dir| !dir.is_empty())
+        .map(|dir| Path::new(dir).join("src/k8s.io/kubernetes"));
     let missing = "Kubernetes' sources are not in $GOPATH/src/k8s.io/kubernetes; set --kube-root to their folder, or to that of a release's unpacked test archive";
-    dirs.find(|dir| dir.is_dir()).context(EnvironmentError(missing.into()))
+    dirs.find(|dir| dir.is_dir())
+        .context(EnvironmentError(missing.into()))
 }
 
 /// Finds the program of a target in Kubernetes' Makefile, or builds it.
-async fn program(target: &str, root: &Path, dry_run: bool, signals: &Signals) -> Result<String, Failure> {
+async fn program(
+    target: &str,
+    root: &Path,
+    dry_run: bool,
+    signals: &Signals,
+) -> Result<String, Failure> {
     let (name, at) = (target.rsplit('/').next().unwrap_or(target), root.display());
     if find(name, root).is_none() {
         if !root.join("Makefile").is_file() {
-            return Err(EnvironmentError(format!("no {name} below {at}, and no Makefile to build it")).into());
+            return Err(EnvironmentError(format!(
+                "no {name} below {at}, and no Makefile to build it"
+            ))
+            .into());
         }
         let make = ["make", "-C", &at.to_string(), &format!("WHAT={target}")].map(str::to_owned);
         go(&make, dry_run, signals).await?;
@@ -215,20 +289,35 @@ async fn go(argv: &[String], dry_run: bool, signals: &Signals) -> Result<(), Fai
         return show::write(&format!("{line}\n")).map(drop);
     }
     diag::say(&format!("$ {line}"));
-    let program = Program { program: argv[0].clone(), args: argv[1..].to_vec(), ..Program::default() };
+    let program = Program {
+        program: argv[0].clone(),
+        args: argv[1..].to_vec(),
+        ..Program::default()
+    };
     let ran = process::run(&program, GRACE, &signals.stop, |pipe, line, more| {
         let end = if more { "" } else { "\n" };
         // the tests continue even if nobody reads their output
-        let _ = show::forward(pipe == Pipe::Err, harmless(&mask(&format!("{line}{end}"))).as_bytes());
+        let _ = show::forward(
+            pipe == Pipe::Err,
+            harmless(&mask(&format!("{line}{end}"))).as_bytes(),
+        );
     });
     let ran = ran.await;
     if !ran.leaked.is_empty() {
-        diag::say(&format!("warning: {} left processes running, which joinder killed: {}", argv[0], ran.leaked.join(", ")));
+        diag::say(&format!(
+            "warning: {} left processes running, which joinder killed: {}",
+            argv[0],
+            ran.leaked.join(", ")
+        ));
     }
     match ran.end {
         End::Exited(0) => Ok(()),
         end => {
-            let exit = if matches!(end, End::NotStarted(_)) { Exit::BadEnvironment } else { Exit::Failed };
+            let exit = if matches!(end, End::NotStarted(_)) {
+                Exit::BadEnvironment
+            } else {
+                Exit::Failed
+            };
             Err(exit.because(anyhow!("{}: {end}", argv[0])))
         }
     }
@@ -248,11 +337,15 @@ mod tests {
         let root = root.path();
         let find = || super::find("ginkgo", root);
         assert_eq!(find(), None);
-        for (age, dir) in ["_output/local/bin", "test/bin", "", "_output/bin"].into_iter().enumerate() {
+        for (age, dir) in ["_output/local/bin", "test/bin", "", "_output/bin"]
+            .into_iter()
+            .enumerate()
+        {
             let path = root.join(dir).join("ginkgo");
             fs::create_dir_all(path.parent().expect("a folder")).expect("made");
             let file = File::create(&path).expect("made");
-            file.set_modified(UNIX_EPOCH + Duration::from_hours(age as u64)).expect("aged");
+            file.set_modified(UNIX_EPOCH + Duration::from_hours(age as u64))
+                .expect("aged");
             let before = find();
             assert!(before.as_ref() != Some(&path), "it cannot be run");
             fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("made executable");

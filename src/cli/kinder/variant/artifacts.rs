@@ -53,7 +53,17 @@ pub(crate) async fn artifacts(args: FilesArgs) -> Ended {
         Origin::Image(_) => Some(signals.runtime().await?),
         _ => None,
     };
-    signals.end(image::get_artifacts(&args.source, args.what(), &args.to, engine.as_deref(), &signals.stop, &diag::say).await)?;
+    signals.end(
+        image::get_artifacts(
+            &args.source,
+            args.what(),
+            &args.to,
+            engine.as_deref(),
+            &signals.stop,
+            &diag::say,
+        )
+        .await,
+    )?;
     diag::say(&format!("in {}", args.to.display()));
     Ok(Exit::Passed)
 }

@@ -22,7 +22,11 @@ impl FromStr for Given {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        if text.is_empty() { Ok(Self(None)) } else { text.parse().map(Some).map(Self) }
+        if text.is_empty() {
+            Ok(Self(None))
+        } else {
+            text.parse().map(Some).map(Self)
+        }
     }
 }
 
@@ -82,11 +86,22 @@ pub(crate) async fn build(args: VariantArgs, called: InvokedAs) -> Ended {
             upgrade: origin(args.with_upgrade_artifacts),
             kubeadm: origin(args.with_kubeadm),
             kubelet: origin(args.with_kubelet),
-            images: args.with_images.into_iter().filter_map(|given| given.0).collect(),
+            images: args
+                .with_images
+                .into_iter()
+                .filter_map(|given| given.0)
+                .collect(),
             additional: args.with_kubeadm_additional_images,
             paths: args.with_path,
         };
-        image::build_variant(&request, runtime.as_ref(), &env::cache_dir(), &signals.stop, &diag::say).await
+        image::build_variant(
+            &request,
+            runtime.as_ref(),
+            &env::cache_dir(),
+            &signals.stop,
+            &diag::say,
+        )
+        .await
     };
     let built = match built.await {
         Err(e @ ImageError::Version { .. }) => return Err(Exit::BadCommandLine.because(e)),

@@ -19,44 +19,88 @@ pub(in crate::expect::invariant) struct Allowed {
 
 impl Allowed {
     /// Allows what the patches for this target ask for in the document at `path`. A patch that both nodes have excuses no difference.
-    pub(in crate::expect::invariant) fn add_patches(&mut self, target: &str, path: &str, nodes: Comparison<'_>) {
+    pub(in crate::expect::invariant) fn add_patches(
+        &mut self,
+        target: &str,
+        path: &str,
+        nodes: Comparison<'_>,
+    ) {
         for (node, other) in [(nodes.first, nodes.joined), (nodes.joined, nodes.first)] {
-            let Some(document) = node.document(path) else { continue };
-            for patch in node.inputs.patches.iter().filter(|patch| patch.file.starts_with(target)) {
-                let fields = if other.inputs.patches.contains(patch) { &mut self.fixed } else { &mut self.free };
+            let Some(document) = node.document(path) else {
+                continue;
+            };
+            for patch in node
+                .inputs
+                .patches
+                .iter()
+                .filter(|patch| patch.file.starts_with(target))
+            {
+                let fields = if other.inputs.patches.contains(patch) {
+                    &mut self.fixed
+                } else {
+                    &mut self.free
+                };
                 fields.extend(patched_fields(patch, document));
             }
         }
     }
 
     /// The differences in the document at `path` that are not allowed.
-    pub(in crate::expect::invariant) fn other_differences(&self, path: &str, nodes: Comparison<'_>) -> Vec<String> {
-        let Some((first, joined)) = nodes.first.document(path).zip(nodes.joined.document(path)) else { return Vec::new() };
+    pub(in crate::expect::invariant) fn other_differences(
+        &self,
+        path: &str,
+        nodes: Comparison<'_>,
+    ) -> Vec<String> {
+        let Some((first, joined)) = nodes.first.document(path).zip(nodes.joined.document(path))
+        else {
+            return Vec::new();
+        };
         let [first, joined] = [first, joined].map(flatten);
 
         let only_joined = joined.keys().filter(|field| !first.contains_key(field));
         let mut differences = Vec::new();
         for field in first.keys().chain(only_joined) {
-            let [on_first, on_joined] = [&first, &joined].map(|fields| fields.get(field).map(String::as_str));
+            let [on_first, on_joined] =
+                [&first, &joined].map(|fields| fields.get(field).map(String::as_str));
             if !self.allows(field, on_first, on_joined, nodes) {
-                differences.push(describe_difference(format!("{field} in {}", file_name(path)), on_joined, on_first));
+                differences.push(describe_difference(
+                    format!("{field} in {}", file_name(path)),
+                    on_joined,
+                    on_first,
+                ));
             }
         }
         differences
     }
 
-    fn allows(&self, field: &FieldPath, first: Option<&str>, joined: Option<&str>, nodes: Comparison<'_>) -> bool {
+    fn allows(
+        &self,
+        field: &FieldPath,
+        first: Option<&str>,
+        joined: Option<&str>,
+        nodes: Comparison<'_>,
+    ) -> bool {
         let is_among = |fields: &[FieldPath]| fields.iter().any(|other| field.is_within(other));
         if is_among(&self.free) || first == joined && is_among(&self.fixed) {
             return true;
         }
-        let (Some(first), Some(joined)) = (first, joined) else { return self.has_other_defaults };
+        let (Some(first), Some(joined)) = (first, joined) else {
+            return self.has_other_defaults;
+        };
         if self.has_other_defaults && field.flag().is_none_or(|flag| flag == "--feature-gates") {
             return true;
         }
 
         // a name is replaced only where one belongs: a node may be called `control-plane`, like the value of a label
-        let expected = if field.flag() == Some("--name") { nodes.with_own_identity(first) } else { nodes.with_own_addresses(first) };
-        expected == joined || self.changed_values.iter().any(|value| first.contains(value) || joined.contains(value))
+        let expected = if field.flag() == Some("--name") {
+            nodes.with_own_identity(first)
+        } else {
+            nodes.with_own_addresses(first)
+        };
+        expected == joined
+            || self
+                .changed_values
+                .iter()
+                .any(|value| first.contains(value) || joined.contains(value))
     }
 }

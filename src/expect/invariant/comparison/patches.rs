@@ -15,21 +15,43 @@ pub(super) fn patched_fields(patch: &Patch, patched: &Value) -> Vec<FieldPath> {
     }
 
     let mut fields = Vec::new();
-    for operation in patch.body.as_array().into_iter().flatten().filter(|operation| operation["op"] != "test") {
+    for operation in patch
+        .body
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|operation| operation["op"] != "test")
+    {
         let added = operation.get("value").filter(|_| operation["op"] == "add");
-        fields.extend(operation["path"].as_str().map(|pointer| resolve(pointer, added, patched)));
-        fields.extend(operation["from"].as_str().filter(|_| operation["op"] == "move").map(|pointer| resolve(pointer, None, patched)));
+        fields.extend(
+            operation["path"]
+                .as_str()
+                .map(|pointer| resolve(pointer, added, patched)),
+        );
+        fields.extend(
+            operation["from"]
+                .as_str()
+                .filter(|_| operation["op"] == "move")
+                .map(|pointer| resolve(pointer, None, patched)),
+        );
     }
     fields
 }
 
 fn merged_fields(path: &FieldPath, patch: &Value, kind: PatchKind) -> Vec<FieldPath> {
-    let is_merged_by_name = kind == PatchKind::Strategic && path.segments().last().is_some_and(|list| MERGED_BY_NAME.contains(list));
+    let is_merged_by_name = kind == PatchKind::Strategic
+        && path
+            .segments()
+            .last()
+            .is_some_and(|list| MERGED_BY_NAME.contains(list));
     match patch {
         Value::Object(map) if !map.contains_key("$patch") && !map.contains_key("$retainKeys") => {
             // `$deleteFromPrimitiveList/command` is about `command`
-            let field = |key: &str| path.and(key.strip_prefix("$deleteFromPrimitiveList/").unwrap_or(key));
-            map.iter().flat_map(|(key, value)| merged_fields(&field(key), value, kind)).collect()
+            let field =
+                |key: &str| path.and(key.strip_prefix("$deleteFromPrimitiveList/").unwrap_or(key));
+            map.iter()
+                .flat_map(|(key, value)| merged_fields(&field(key), value, kind))
+                .collect()
         }
         Value::Array(items) if is_merged_by_name => {
             let merge_item = |item: &Value| match item["name"].as_str() {
@@ -44,7 +66,11 @@ fn merged_fields(path: &FieldPath, patch: &Value, kind: PatchKind) -> Vec<FieldP
 
 /// The field at a JSON pointer. An item that is replaced or removed has left no name, so its whole list counts.
 fn resolve(pointer: &str, added: Option<&Value>, patched: &Value) -> FieldPath {
-    let segments: Vec<String> = pointer.split('/').skip(1).map(|segment| segment.replace("~1", "/").replace("~0", "~")).collect();
+    let segments: Vec<String> = pointer
+        .split('/')
+        .skip(1)
+        .map(|segment| segment.replace("~1", "/").replace("~0", "~"))
+        .collect();
     let mut path = FieldPath::default();
     let mut value = patched;
     for (depth, segment) in segments.iter().enumerate() {
@@ -55,8 +81,17 @@ fn resolve(pointer: &str, added: Option<&Value>, patched: &Value) -> FieldPath {
         }
 
         let is_last = depth + 1 == segments.len();
-        let item = if is_last { added } else { segment.parse::<usize>().ok().and_then(|index| value.get(index)) };
-        let Some((item, name)) = item.and_then(|item| Some((item, item_name(item)?))) else { break };
+        let item = if is_last {
+            added
+        } else {
+            segment
+                .parse::<usize>()
+                .ok()
+                .and_then(|index| value.get(index))
+        };
+        let Some((item, name)) = item.and_then(|item| Some((item, item_name(item)?))) else {
+            break;
+        };
         path = path.and(name);
         value = item;
     }
@@ -64,7 +99,9 @@ fn resolve(pointer: &str, added: Option<&Value>, patched: &Value) -> FieldPath {
 }
 
 fn item_name(item: &Value) -> Option<&str> {
-    item["name"].as_str().or_else(|| Some(split_flag(item.as_str()?)?.0))
+    item["name"]
+        .as_str()
+        .or_else(|| Some(split_flag(item.as_str()?)?.0))
 }
 
 #[cfg(test)]
@@ -84,24 +121,58 @@ mod tests {
                 container(json!({"name": "etcd", "image": "x"})),
                 &["spec/containers/etcd/image", "spec/containers/etcd/name"][..],
             ),
-            (PatchKind::Strategic, container(json!({"name": "etcd", "$patch": "replace"})), &["spec/containers/etcd"]),
-            (PatchKind::Strategic, json!({"metadata": {"annotations": {"a": "b"}}}), &["metadata/annotations/a"]),
-            (PatchKind::Merge, container(json!({"name": "etcd", "image": "x"})), &["spec/containers"]),
+            (
+                PatchKind::Strategic,
+                container(json!({"name": "etcd", "$patch": "replace"})),
+                &["spec/containers/etcd"],
+            ),
+            (
+                PatchKind::Strategic,
+                json!({"metadata": {"annotations": {"a": "b"}}}),
+                &["metadata/annotations/a"],
+            ),
+            (
+                PatchKind::Merge,
+                container(json!({"name": "etcd", "image": "x"})),
+                &["spec/containers"],
+            ),
             (
                 PatchKind::Json,
                 json!([{"op": "add", "path": format!("{command}/-"), "value": "--b=2"}]),
                 &["spec/containers/etcd/command/--b"],
             ),
-            (PatchKind::Json, json!([{"op": "remove", "path": format!("{command}/1")}]), &["spec/containers/etcd/command"]),
+            (
+                PatchKind::Json,
+                json!([{"op": "remove", "path": format!("{command}/1")}]),
+                &["spec/containers/etcd/command"],
+            ),
             (
                 PatchKind::Json,
                 json!([{"op": "replace", "path": "/spec/containers/0/image", "value": "x"}]),
                 &["spec/containers/etcd/image"],
             ),
-            (PatchKind::Json, json!([{"op": "test", "path": "/spec", "value": {}}]), &[]),
+            (
+                PatchKind::Json,
+                json!([{"op": "test", "path": "/spec", "value": {}}]),
+                &[],
+            ),
         ] {
-            let fields = patched_fields(&Patch { file: "etcd.yaml".into(), kind, body: body.clone() }, &pod);
-            assert_eq!(fields.iter().map(|field| field.segments().join("/")).collect::<Vec<_>>(), expected, "{body}");
+            let fields = patched_fields(
+                &Patch {
+                    file: "etcd.yaml".into(),
+                    kind,
+                    body: body.clone(),
+                },
+                &pod,
+            );
+            assert_eq!(
+                fields
+                    .iter()
+                    .map(|field| field.segments().join("/"))
+                    .collect::<Vec<_>>(),
+                expected,
+                "{body}"
+            );
         }
     }
 }

@@ -16,37 +16,67 @@ impl One {
         let died = CancellationToken::new();
         let delay = self.nodes.lock().proxy_delay;
         sleep(delay).await;
-        self.nodes.lock().proxies.insert(self.node.clone(), (self.id, self.to.clone()));
+        self.nodes
+            .lock()
+            .proxies
+            .insert(self.node.clone(), (self.id, self.to.clone()));
         self.say(CallResult::Proxying { port: 4000 });
         loop {
-            let dying = self.nodes.lock().dying.iter().any(|(node, method)| *node == self.node && method.is_empty());
+            let dying = self
+                .nodes
+                .lock()
+                .dying
+                .iter()
+                .any(|(node, method)| *node == self.node && method.is_empty());
             tokio::select! {
                 () = self.stop.cancelled() => break,
                 () = sleep(Duration::from_millis(50)) => if dying { died.cancel(); break },
             }
         }
         self.nodes.lock().proxies.remove(&self.node);
-        if died.is_cancelled() { CallResult::Failed { why: "the proxy of etcd's calls: it was killed".into() } } else { CallResult::Done }
+        if died.is_cancelled() {
+            CallResult::Failed {
+                why: "the proxy of etcd's calls: it was killed".into(),
+            }
+        } else {
+            CallResult::Done
+        }
     }
 
     /// kubeadm calls etcd, which does `act`; the proxy, where one stands, does what it was told to. Is there an answer?
     pub(super) async fn calls(&self, method: &str, act: impl FnOnce(&mut Kubernetes)) -> bool {
         let met: Vec<Disturbed> = {
             let mut nodes = self.nodes.lock();
-            for dying in nodes.dying.iter_mut().filter(|dying| dying.0 == self.node && dying.1 == method) {
+            for dying in nodes
+                .dying
+                .iter_mut()
+                .filter(|dying| dying.0 == self.node && dying.1 == method)
+            {
                 dying.1.clear();
             }
             let there = nodes.proxies.contains_key(&self.node) && nodes.blindness.is_none();
-            let about = nodes.disturbs.iter_mut().filter(|held| there && held.node == self.node && held.disturb.method == method);
+            let about = nodes
+                .disturbs
+                .iter_mut()
+                .filter(|held| there && held.node == self.node && held.disturb.method == method);
             let counted = about.map(|held| {
                 held.seen += 1;
                 held.clone()
             });
-            counted.filter(|held| held.seen >= held.disturb.nth && held.seen - held.disturb.nth < held.disturb.times).collect()
+            counted
+                .filter(|held| {
+                    held.seen >= held.disturb.nth
+                        && held.seen - held.disturb.nth < held.disturb.times
+                })
+                .collect()
         };
         let told = |held: &Disturbed, how: &str| {
             if let Some((id, to)) = self.nodes.lock().proxies.get(&self.node) {
-                let said = CallResult::Disturbed { key: held.disturb.key.clone(), how: format!("{method} {how}"), held: how == "held" };
+                let said = CallResult::Disturbed {
+                    key: held.disturb.key.clone(),
+                    how: format!("{method} {how}"),
+                    held: how == "held",
+                };
                 let _ = to.send(Reply { id: *id, said });
             }
         };
@@ -94,18 +124,38 @@ impl One {
             Blindness::Empty => 0,
             Blindness::Errors if sends_signal => return None,
             Blindness::Errors => {
-                self.say(CallResult::Line { pipe: Pipe::Err, seen: Stamp::now(), text: "No such file or directory".into(), more: false });
+                self.say(CallResult::Line {
+                    pipe: Pipe::Err,
+                    seen: Stamp::now(),
+                    text: "No such file or directory".into(),
+                    more: false,
+                });
                 i32::from(lists_processes)
             }
         };
-        Some(CallResult::Exited { code: Some(code), signal: None })
+        Some(CallResult::Exited {
+            code: Some(code),
+            signal: None,
+        })
     }
 
     /// The faults' scripts: signals, what became of processes, rules.
     pub(super) fn fault_script(&self, script: &str, args: &[String]) -> Option<CallResult> {
-        let say = |text: &str| self.say(CallResult::Line { pipe: Pipe::Out, seen: Stamp::now(), text: text.to_owned(), more: false });
+        let say = |text: &str| {
+            self.say(CallResult::Line {
+                pipe: Pipe::Out,
+                seen: Stamp::now(),
+                text: text.to_owned(),
+                more: false,
+            })
+        };
         let arg = |at: usize| args.get(at).cloned().unwrap_or_default();
-        let exit = |code| Some(CallResult::Exited { code: Some(code), signal: None });
+        let exit = |code| {
+            Some(CallResult::Exited {
+                code: Some(code),
+                signal: None,
+            })
+        };
         let mut nodes = self.nodes.lock();
         let nodes = &mut *nodes;
         let key = (self.node.clone(), arg(0));
@@ -136,7 +186,12 @@ impl One {
         }
         if script.contains("was created with") {
             if nodes.edited.contains(&key) {
-                say(&format!("a container of {} was created with {}{}", arg(0), arg(2), arg(3)));
+                say(&format!(
+                    "a container of {} was created with {}{}",
+                    arg(0),
+                    arg(2),
+                    arg(3)
+                ));
             }
             return exit(0);
         }

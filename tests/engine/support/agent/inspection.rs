@@ -10,19 +10,25 @@ use joinder::event::{Entry, Event, Inspection};
 
 static RECORDED: LazyLock<Box<Inspection>> = LazyLock::new(|| {
     let events = include_str!("../../../data/invariants/events.jsonl").lines();
-    let mut inspections = events.map(|line| serde_json::from_str::<Entry>(line).expect("an event").event).filter_map(|event| match event {
-        Event::Inspected { inspection, .. } => inspection.ok(),
-        _ => None,
-    });
+    let mut inspections = events
+        .map(|line| serde_json::from_str::<Entry>(line).expect("an event").event)
+        .filter_map(|event| match event {
+            Event::Inspected { inspection, .. } => inspection.ok(),
+            _ => None,
+        });
     inspections.next().expect("an inspection")
 });
 
 pub(super) fn inspect(options: &InspectOptions) -> Box<Inspection> {
     let recorded = serde_json::to_string(&*RECORDED).expect("JSON");
-    let own = recorded.replace(&RECORDED.name, &options.host_name).replace(&RECORDED.address.to_string(), &options.address.to_string());
+    let own = recorded
+        .replace(&RECORDED.name, &options.host_name)
+        .replace(&RECORDED.address.to_string(), &options.address.to_string());
     let mut inspection: Box<Inspection> = serde_json::from_str(&own).expect("an inspection");
 
-    inspection.files.retain(|path, _| !path.ends_with("super-admin.conf"));
+    inspection
+        .files
+        .retain(|path, _| !path.ends_with("super-admin.conf"));
     for file in inspection.files.values_mut() {
         let certificates = match &mut file.content {
             Content::Certificates(all) => all.as_mut_slice(),
@@ -30,7 +36,8 @@ pub(super) fn inspect(options: &InspectOptions) -> Box<Inspection> {
             _ => continue,
         };
         for certificate in certificates {
-            (certificate.not_before, certificate.not_after) = (jiff::Timestamp::MIN, jiff::Timestamp::MAX);
+            (certificate.not_before, certificate.not_after) =
+                (jiff::Timestamp::MIN, jiff::Timestamp::MAX);
         }
     }
     inspection.probes = options.probes.then(|| probes(options.address));
@@ -38,12 +45,32 @@ pub(super) fn inspect(options: &InspectOptions) -> Box<Inspection> {
 }
 
 fn probes(address: Ipv4Addr) -> Probes {
-    let advertised = [AdvertisedUrl { service: Service::Etcd, url: format!("https://{address}:2379") }].into();
-    Probes { listeners: Ok(Vec::new()), etcd_write: Ok(()), api_write: Ok(()), advertised: Ok(advertised), neighbours: [].into() }
+    let advertised = [AdvertisedUrl {
+        service: Service::Etcd,
+        url: format!("https://{address}:2379"),
+    }]
+    .into();
+    Probes {
+        listeners: Ok(Vec::new()),
+        etcd_write: Ok(()),
+        api_write: Ok(()),
+        advertised: Ok(advertised),
+        neighbours: [].into(),
+    }
 }
 
 /// Each URL leads to the address in it.
 pub(super) fn reach(urls: &BTreeSet<AdvertisedUrl>) -> Neighbour {
-    let address = |url: &str| url.split([':', '/']).find_map(|part| part.parse::<IpAddr>().ok()).expect("an address");
-    Neighbour { reached: urls.iter().map(|AdvertisedUrl { url, .. }| (url.clone(), Ok(address(url)))).collect(), shared_keys: [].into() }
+    let address = |url: &str| {
+        url.split([':', '/'])
+            .find_map(|part| part.parse::<IpAddr>().ok())
+            .expect("an address")
+    };
+    Neighbour {
+        reached: urls
+            .iter()
+            .map(|AdvertisedUrl { url, .. }| (url.clone(), Ok(address(url))))
+            .collect(),
+        shared_keys: [].into(),
+    }
 }

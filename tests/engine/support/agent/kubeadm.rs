@@ -32,7 +32,11 @@ impl One {
     pub(super) async fn kubeadm(&self, argv: &[String]) -> CallResult {
         self.say(CallResult::Started { pid: 42 });
         let script = self.nodes.lock().scripts.get(&self.node).cloned();
-        let skipped = argv.iter().position(|arg| arg == "--skip-phases").map(|at| argv[at + 1].clone()).unwrap_or_default();
+        let skipped = argv
+            .iter()
+            .position(|arg| arg == "--skip-phases")
+            .map(|at| argv[at + 1].clone())
+            .unwrap_or_default();
         let work = async {
             match (argv[1].as_str(), argv[2].as_str()) {
                 ("init", _) => self.init(script.as_ref()).await,
@@ -40,14 +44,24 @@ impl One {
                 ("join", "phase") => self.join(script.as_ref(), [false, true, false]).await,
                 ("upgrade", _) => 0,
                 _ => {
-                    self.join(script.as_ref(), [!skipped.contains("preflight"), skipped.is_empty(), !skipped.contains("kubelet-wait")])
-                        .await
+                    self.join(
+                        script.as_ref(),
+                        [
+                            !skipped.contains("preflight"),
+                            skipped.is_empty(),
+                            !skipped.contains("kubelet-wait"),
+                        ],
+                    )
+                    .await
                 }
             }
         };
         tokio::pin!(work);
         let killed = CancellationToken::new();
-        self.nodes.lock().running.insert(self.node.clone(), killed.clone());
+        self.nodes
+            .lock()
+            .running
+            .insert(self.node.clone(), killed.clone());
         let code = tokio::select! {
             code = &mut work => Some(code),
             () = killed.cancelled() => {
@@ -63,12 +77,20 @@ impl One {
             }
         };
         self.nodes.lock().running.remove(&self.node);
-        CallResult::Exited { code, signal: code.is_none().then_some(15) }
+        CallResult::Exited {
+            code,
+            signal: code.is_none().then_some(15),
+        }
     }
 
     pub(super) async fn line(&self, text: &str) {
         sleep(Duration::from_millis(200)).await;
-        self.say(CallResult::Line { pipe: Pipe::Out, seen: Stamp::now(), text: text.to_owned(), more: false });
+        self.say(CallResult::Line {
+            pipe: Pipe::Out,
+            seen: Stamp::now(),
+            text: text.to_owned(),
+            more: false,
+        });
     }
 
     /// Says the error and a stack, or never returns, where the script says so.
@@ -76,23 +98,32 @@ impl One {
         match script? {
             Script::Fails(error) => {
                 self.line(error).await;
-                self.line("k8s.io/kubernetes/cmd/kubeadm/app/cmd/phases/workflow.(*Runner).Run").await;
+                self.line("k8s.io/kubernetes/cmd/kubeadm/app/cmd/phases/workflow.(*Runner).Run")
+                    .await;
                 Some(1)
             }
             Script::Hangs | Script::Stubborn => std::future::pending().await,
-            Script::NoApi | Script::WaitsForBalancer | Script::LeavesMember | Script::Named(_) => None,
+            Script::NoApi | Script::WaitsForBalancer | Script::LeavesMember | Script::Named(_) => {
+                None
+            }
         }
     }
 
     async fn init(&self, script: Option<&Script>) -> i32 {
-        for text in ["[init] Using Kubernetes version: v1.36.3", "[certs] Generating certificates", "[etcd] Creating static Pod manifest"] {
+        for text in [
+            "[init] Using Kubernetes version: v1.36.3",
+            "[certs] Generating certificates",
+            "[etcd] Creating static Pod manifest",
+        ] {
             self.line(text).await;
         }
         if let Some(code) = self.misbehave(script).await {
             return code;
         }
-        self.nodes.cluster(&self.node, |k| k.found(&self.node, self.address));
-        self.line("[wait-control-plane] Waiting for the kubelet to boot up the control plane").await;
+        self.nodes
+            .cluster(&self.node, |k| k.found(&self.node, self.address));
+        self.line("[wait-control-plane] Waiting for the kubelet to boot up the control plane")
+            .await;
         if script == Some(&Script::NoApi) {
             return 0;
         }
@@ -100,7 +131,8 @@ impl One {
         if script == Some(&Script::WaitsForBalancer) {
             std::future::pending::<()>().await;
         }
-        self.line("[upload-certs] Storing the certificates in Secret").await;
+        self.line("[upload-certs] Storing the certificates in Secret")
+            .await;
         self.nodes.cluster(&self.node, |k| k.register(&self.node));
         0
     }
@@ -121,15 +153,20 @@ impl One {
     /// The phases before etcd's, etcd's, and those after it.
     async fn join(&self, script: Option<&Script>, [before, etcd, after]: [bool; 3]) -> i32 {
         if let Some(Script::Named(name)) = script {
-            self.nodes.cluster(&self.node, |k| k.rename(&self.node, name, self.address));
+            self.nodes
+                .cluster(&self.node, |k| k.rename(&self.node, name, self.address));
         }
         if before {
-            if self.nodes.cluster(&self.node, |k| k.is_registered(&self.node)) {
+            if self
+                .nodes
+                .cluster(&self.node, |k| k.is_registered(&self.node))
+            {
                 let error = "error execution phase kubelet-start: a Node with this name and status \"Ready\" already exists in the cluster";
                 self.line(error).await;
                 return 1;
             }
-            self.line("[preflight] Reading configuration from the cluster").await;
+            self.line("[preflight] Reading configuration from the cluster")
+                .await;
             self.line("[kubelet-start] Starting the kubelet").await;
         }
         if !self.node.contains("-control-plane-") {
@@ -137,14 +174,16 @@ impl One {
             return 0;
         }
         if etcd {
-            self.line("[etcd] Announced new etcd member joining to the existing etcd cluster").await;
+            self.line("[etcd] Announced new etcd member joining to the existing etcd cluster")
+                .await;
             if let Some(code) = self.misbehave(script).await {
                 return code;
             }
             self.etcd().await;
         }
         if after {
-            self.line("[mark-control-plane] Marking the node as control-plane").await;
+            self.line("[mark-control-plane] Marking the node as control-plane")
+                .await;
             self.nodes.cluster(&self.node, |k| {
                 k.serve_api(&self.node);
                 k.register(&self.node);
@@ -154,7 +193,10 @@ impl One {
     }
 
     async fn etcd(&self) {
-        while let Err(why) = self.nodes.cluster(&self.node, |k| k.add_learner(&self.node, self.address)) {
+        while let Err(why) = self
+            .nodes
+            .cluster(&self.node, |k| k.add_learner(&self.node, self.address))
+        {
             self.line(why).await;
         }
         self.calls("MemberAdd", |_| {}).await;
@@ -165,6 +207,7 @@ impl One {
             sleep(Duration::from_millis(500)).await;
         }
         // kubeadm looks for the whole cluster's health before it goes on
-        self.line("[etcd] Waiting for the new etcd member to join the cluster").await;
+        self.line("[etcd] Waiting for the new etcd member to join the cluster")
+            .await;
     }
 }

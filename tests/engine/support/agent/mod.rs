@@ -116,7 +116,10 @@ impl Nodes {
 
     fn now(&self) -> Stamp {
         let now = Stamp::now();
-        Stamp { mono: now.mono.saturating_add_signed(self.lock().clock_offset), ..now }
+        Stamp {
+            mono: now.mono.saturating_add_signed(self.lock().clock_offset),
+            ..now
+        }
     }
 
     /// Nodes on which kubeadm was told to end.
@@ -127,7 +130,9 @@ impl Nodes {
     /// This program says so on this node, and ends with this code; others say nothing and end with 0.
     pub(crate) fn program(&self, node: &str, name: &str, lines: &[&str], code: i32) {
         let lines = lines.iter().map(|line| (*line).to_owned()).collect();
-        self.lock().programs.insert((node.to_owned(), name.to_owned()), (lines, code));
+        self.lock()
+            .programs
+            .insert((node.to_owned(), name.to_owned()), (lines, code));
     }
 
     /// No member knows a leader any more, in any cluster.
@@ -172,18 +177,37 @@ impl Nodes {
 
     /// This process of the node has just ended, and is back only after N samples.
     pub(crate) fn just_ended(&self, node: &str, what: &str, samples: u32) {
-        self.lock().between.insert((node.to_owned(), what.to_owned()), samples);
+        self.lock()
+            .between
+            .insert((node.to_owned(), what.to_owned()), samples);
     }
 
     /// What faults have left in nodes: proxies, what they disturb, tables, paused processes.
     pub(crate) fn left(&self) -> Vec<String> {
         let inner = self.lock();
         let proxies = inner.proxies.keys().map(|node| format!("proxy of {node}"));
-        let disturbs = inner.disturbs.iter().map(|held| format!("{} on {}", held.disturb.key, held.node));
-        let tables = inner.tables.iter().map(|(node, table)| format!("{table} on {node}"));
-        let paused = inner.paused.iter().map(|(node, name)| format!("{name} on {node} is paused"));
-        let edited = inner.edited.iter().map(|(node, of)| format!("the changed manifest of {of} on {node}"));
-        proxies.chain(disturbs).chain(tables).chain(paused).chain(edited).collect()
+        let disturbs = inner
+            .disturbs
+            .iter()
+            .map(|held| format!("{} on {}", held.disturb.key, held.node));
+        let tables = inner
+            .tables
+            .iter()
+            .map(|(node, table)| format!("{table} on {node}"));
+        let paused = inner
+            .paused
+            .iter()
+            .map(|(node, name)| format!("{name} on {node} is paused"));
+        let edited = inner
+            .edited
+            .iter()
+            .map(|(node, of)| format!("the changed manifest of {of} on {node}"));
+        proxies
+            .chain(disturbs)
+            .chain(tables)
+            .chain(paused)
+            .chain(edited)
+            .collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
@@ -197,14 +221,25 @@ impl Nodes {
 
 fn cluster_of(node: &str) -> String {
     let parts = ["-control-plane-", "-worker-", "-etcd-"];
-    let end = parts.iter().find_map(|part| node.find(part)).unwrap_or(node.len());
+    let end = parts
+        .iter()
+        .find_map(|part| node.find(part))
+        .unwrap_or(node.len());
     node[..end].to_owned()
 }
 
 #[async_trait]
 impl Program for Nodes {
     async fn run(&self, process: Process) -> i64 {
-        assert_eq!(process.argv, [joinder::agent::PATH, joinder::agent::COMMAND, "--patience", "1"]);
+        assert_eq!(
+            process.argv,
+            [
+                joinder::agent::PATH,
+                joinder::agent::COMMAND,
+                "--patience",
+                "1"
+            ]
+        );
         if self.lock().mute.contains(&process.container) {
             std::future::pending::<()>().await;
         }
@@ -229,7 +264,14 @@ impl Program for Nodes {
                     continue;
                 }
                 let stop = stops.entry(id).or_default().clone();
-                let one = One { nodes: self.clone(), node: process.container.clone(), address: process.address, id, to: to.clone(), stop };
+                let one = One {
+                    nodes: self.clone(),
+                    node: process.container.clone(),
+                    address: process.address,
+                    id,
+                    to: to.clone(),
+                    stop,
+                };
                 calls.spawn(async move { one.carry_out(call).await });
             }
         };
@@ -258,31 +300,56 @@ impl One {
 
     async fn carry_out(&self, call: Call) {
         let failed = |why| CallResult::Failed { why };
-        let is_refused = self.nodes.lock().refused_calls.is_some_and(|matches| matches(&call));
+        let is_refused = self
+            .nodes
+            .lock()
+            .refused_calls
+            .is_some_and(|matches| matches(&call));
         let last = match call {
             _ if is_refused => failed("out of file descriptors".to_owned()),
-            Call::Hello => CallResult::Hello { version: env!("CARGO_PKG_VERSION").into(), now: self.nodes.now() },
+            Call::Hello => CallResult::Hello {
+                version: env!("CARGO_PKG_VERSION").into(),
+                now: self.nodes.now(),
+            },
             Call::Run { argv, .. } if argv[0] == "kubeadm" => self.kubeadm(&argv).await,
-            Call::Run { argv, .. } if argv.len() > 3 && argv[0] == "sh" && argv[3] == "joinder" => self.script(&argv[2], &argv[4..]),
+            Call::Run { argv, .. } if argv.len() > 3 && argv[0] == "sh" && argv[3] == "joinder" => {
+                self.script(&argv[2], &argv[4..])
+            }
             Call::Run { argv, .. } => self.program(&argv).await,
-            Call::Cri { .. } | Call::Cancel { .. } | Call::Preload { .. } | Call::Put { .. } => CallResult::Done,
-            Call::Get { path, .. } => match self.nodes.cluster(&self.node, |k| k.get(&self.node, &path)) {
-                Ok((status, body)) => CallResult::Answer { status, body },
-                Err(why) => failed(why),
-            },
+            Call::Cri { .. } | Call::Cancel { .. } | Call::Preload { .. } | Call::Put { .. } => {
+                CallResult::Done
+            }
+            Call::Get { path, .. } => {
+                match self.nodes.cluster(&self.node, |k| k.get(&self.node, &path)) {
+                    Ok((status, body)) => CallResult::Answer { status, body },
+                    Err(why) => failed(why),
+                }
+            }
             Call::Watch { every, .. } => self.watch(every).await,
-            Call::Members { .. } => match self.nodes.cluster(&self.node, |k| k.settled_members(&self.node)) {
+            Call::Members { .. } => match self
+                .nodes
+                .cluster(&self.node, |k| k.settled_members(&self.node))
+            {
                 Ok(members) => CallResult::Members { members },
                 Err(why) => failed(why),
             },
-            Call::Change { change, .. } => match self.nodes.cluster(&self.node, |k| k.change(&change)) {
-                Ok(members) => CallResult::Members { members },
-                Err(why) => CallResult::Refused { why: why.to_owned(), failure: Failure::refused(9, why) },
-            },
+            Call::Change { change, .. } => {
+                match self.nodes.cluster(&self.node, |k| k.change(&change)) {
+                    Ok(members) => CallResult::Members { members },
+                    Err(why) => CallResult::Refused {
+                        why: why.to_owned(),
+                        failure: Failure::refused(9, why),
+                    },
+                }
+            }
             Call::Spawn { argv, .. } => {
                 // one that fails has ended before anybody looks
-                if !matches!(self.nodes.lock().scripts.get(&self.node), Some(Script::Fails(_))) {
-                    self.nodes.cluster(&self.node, |k| k.spawn(&self.node, &argv));
+                if !matches!(
+                    self.nodes.lock().scripts.get(&self.node),
+                    Some(Script::Fails(_))
+                ) {
+                    self.nodes
+                        .cluster(&self.node, |k| k.spawn(&self.node, &argv));
                 }
                 CallResult::Done
             }
@@ -300,28 +367,56 @@ impl One {
                     failed("etcd does not run".into())
                 }
             }
-            Call::DataHash { revision, .. } => match self.nodes.cluster(&self.node, |k| k.settled_members(&self.node)) {
+            Call::DataHash { revision, .. } => match self
+                .nodes
+                .cluster(&self.node, |k| k.settled_members(&self.node))
+            {
                 Ok(_) => {
-                    let hash = self.nodes.lock().hashes.get(&self.node).copied().unwrap_or(0x600d);
-                    let notice = Notice::DataHash { member: MemberId(1), revision: revision.unwrap_or(100), compacted: 0, hash };
-                    self.say(CallResult::Noticed { seen: Stamp::now(), notice });
+                    let hash = self
+                        .nodes
+                        .lock()
+                        .hashes
+                        .get(&self.node)
+                        .copied()
+                        .unwrap_or(0x600d);
+                    let notice = Notice::DataHash {
+                        member: MemberId(1),
+                        revision: revision.unwrap_or(100),
+                        compacted: 0,
+                        hash,
+                    };
+                    self.say(CallResult::Noticed {
+                        seen: Stamp::now(),
+                        notice,
+                    });
                     CallResult::Done
                 }
                 Err(why) => failed(why),
             },
-            Call::Metrics => CallResult::Answer { status: 200, body: String::new() },
+            Call::Metrics => CallResult::Answer {
+                status: 200,
+                body: String::new(),
+            },
             Call::Meter { every, .. } => self.meter(every).await,
-            Call::Usage => CallResult::Used { usage: Usage::default() },
+            Call::Usage => CallResult::Used {
+                usage: Usage::default(),
+            },
             Call::Proxy => self.proxy().await,
             Call::Disturb { disturb } => {
                 let lifted = CancellationToken::new();
-                self.nodes.lock().disturbs.push(Disturbed { node: self.node.clone(), disturb, seen: 0, lifted });
+                self.nodes.lock().disturbs.push(Disturbed {
+                    node: self.node.clone(),
+                    disturb,
+                    seen: 0,
+                    lifted,
+                });
                 CallResult::Done
             }
             Call::Lift { key } => {
                 let mut nodes = self.nodes.lock();
-                let (gone, left) =
-                    std::mem::take(&mut nodes.disturbs).into_iter().partition(|held| held.node == self.node && held.disturb.key == key);
+                let (gone, left) = std::mem::take(&mut nodes.disturbs)
+                    .into_iter()
+                    .partition(|held| held.node == self.node && held.disturb.key == key);
                 nodes.disturbs = left;
                 let gone: Vec<Disturbed> = gone;
                 for held in gone {
@@ -329,11 +424,17 @@ impl One {
                 }
                 CallResult::Done
             }
-            Call::Inspect { options } => CallResult::Inspected { inspection: inspection::inspect(&options) },
-            Call::Reach { urls, .. } => CallResult::Reached { neighbour: inspection::reach(&urls) },
+            Call::Inspect { options } => CallResult::Inspected {
+                inspection: inspection::inspect(&options),
+            },
+            Call::Reach { urls, .. } => CallResult::Reached {
+                neighbour: inspection::reach(&urls),
+            },
             Call::Load { load } => self.load(&load).await,
             Call::Kept { node, prefix, .. } => {
-                match self.nodes.cluster(&self.node, |k| k.store(&self.node).map(|s| s.kept(&node, &prefix))) {
+                match self.nodes.cluster(&self.node, |k| {
+                    k.store(&self.node).map(|s| s.kept(&node, &prefix))
+                }) {
                     Ok(kept) => CallResult::Kept { kept },
                     Err(why) => failed(why),
                 }
@@ -346,9 +447,16 @@ impl One {
     async fn load(&self, load: &Load) -> CallResult {
         let mut n = load.from;
         loop {
-            let api = matches!(load.client, Client::ApiWriter { .. } | Client::ApiReader { .. });
+            let api = matches!(
+                load.client,
+                Client::ApiWriter { .. } | Client::ApiReader { .. }
+            );
             let answer = self.nodes.cluster(&self.node, |k| {
-                let store = if api { k.store_by_api() } else { k.store(&self.node) };
+                let store = if api {
+                    k.store_by_api()
+                } else {
+                    k.store(&self.node)
+                };
                 store.map(|store| store.call(load, n))
             });
             let call = answer.unwrap_or_else(|why| store::failed(load, n, why));
@@ -366,14 +474,27 @@ impl One {
         let mut told = false;
         let mut has_manifest = false;
         loop {
-            let manifest = self.nodes.cluster(&self.node, |k| k.initial_cluster(&self.node));
-            if let (false, Some(notice)) = (std::mem::replace(&mut has_manifest, manifest.is_some()), manifest) {
-                self.say(CallResult::Noticed { seen: Stamp::now(), notice });
+            let manifest = self
+                .nodes
+                .cluster(&self.node, |k| k.initial_cluster(&self.node));
+            if let (false, Some(notice)) = (
+                std::mem::replace(&mut has_manifest, manifest.is_some()),
+                manifest,
+            ) {
+                self.say(CallResult::Noticed {
+                    seen: Stamp::now(),
+                    notice,
+                });
             }
 
-            let registered = self.nodes.cluster(&self.node, |k| k.is_registered(&self.node));
+            let registered = self
+                .nodes
+                .cluster(&self.node, |k| k.is_registered(&self.node));
             if registered && !told {
-                self.say(CallResult::Noticed { seen: Stamp::now(), notice: Notice::NodeReady });
+                self.say(CallResult::Noticed {
+                    seen: Stamp::now(),
+                    notice: Notice::NodeReady,
+                });
             }
             told = registered;
             tokio::select! {
@@ -391,11 +512,16 @@ impl One {
             if let (Some(status), true) = (&mut sample.status, self.nodes.lock().leaderless) {
                 status.leader = MemberId(0);
             }
-            if let (Some(status), true) = (&mut sample.status, self.nodes.lock().alarms.contains(&self.node)) {
+            if let (Some(status), true) = (
+                &mut sample.status,
+                self.nodes.lock().alarms.contains(&self.node),
+            ) {
                 status.errors = vec!["memberID:1 alarm:NOSPACE ".into()];
             }
             if before.as_ref().is_none_or(|before| sample.differs(before)) {
-                self.say(CallResult::Sample { sample: sample.clone() });
+                self.say(CallResult::Sample {
+                    sample: sample.clone(),
+                });
                 before = Some(sample);
             }
             tokio::select! {
@@ -414,8 +540,19 @@ impl One {
             return said;
         }
         let arg = |at: usize| args.get(at).cloned().unwrap_or_default();
-        let part = if script.contains("systemctl") { "kubelet".to_owned() } else { arg(0) };
-        let say = |text: String| self.say(CallResult::Line { pipe: Pipe::Out, seen: Stamp::now(), text, more: false });
+        let part = if script.contains("systemctl") {
+            "kubelet".to_owned()
+        } else {
+            arg(0)
+        };
+        let say = |text: String| {
+            self.say(CallResult::Line {
+                pipe: Pipe::Out,
+                seen: Stamp::now(),
+                text,
+                more: false,
+            })
+        };
         if script.contains("can-i") {
             say("yes".into());
             say("yes".into());
@@ -426,7 +563,12 @@ impl One {
         } else if script.contains("crictl inspect") || script.contains("systemctl restart") {
             // a container's id begins with its name
             let part = part.split('/').next().unwrap_or_default().to_owned();
-            *self.nodes.lock().restarts.entry((self.node.clone(), part)).or_default() += 1;
+            *self
+                .nodes
+                .lock()
+                .restarts
+                .entry((self.node.clone(), part))
+                .or_default() += 1;
         } else if script.contains("crictl ps") || script.contains("systemctl show") {
             let nodes = self.nodes.lock();
             let key = (self.node.clone(), part);
@@ -435,21 +577,38 @@ impl One {
                 say(format!("{}/{count}", key.1));
             }
         }
-        CallResult::Exited { code: Some(0), signal: None }
+        CallResult::Exited {
+            code: Some(0),
+            signal: None,
+        }
     }
 
     async fn program(&self, argv: &[String]) -> CallResult {
-        let found = self.nodes.lock().programs.get(&(self.node.clone(), argv[0].clone())).cloned();
+        let found = self
+            .nodes
+            .lock()
+            .programs
+            .get(&(self.node.clone(), argv[0].clone()))
+            .cloned();
         if argv[0] == "missing" {
-            return CallResult::Failed { why: "cannot start missing: No such file or directory (os error 2)".into() };
+            return CallResult::Failed {
+                why: "cannot start missing: No such file or directory (os error 2)".into(),
+            };
         }
         if argv[0] == "forget" {
-            self.nodes.cluster(&self.node, |k| k.store_by_api().map(|store| store.forget(&argv[1]))).expect("an API server");
+            self.nodes
+                .cluster(&self.node, |k| {
+                    k.store_by_api().map(|store| store.forget(&argv[1]))
+                })
+                .expect("an API server");
         }
         if argv[0] == "endless" {
             self.stop.cancelled().await;
             self.nodes.lock().cancelled.push(self.node.clone());
-            return CallResult::Exited { code: None, signal: Some(15) };
+            return CallResult::Exited {
+                code: None,
+                signal: Some(15),
+            };
         }
         if argv[0] == "fill-up" {
             self.nodes.lock().alarms.push(self.node.clone());
@@ -458,6 +617,9 @@ impl One {
         for line in lines {
             self.line(&line).await;
         }
-        CallResult::Exited { code: Some(code), signal: None }
+        CallResult::Exited {
+            code: Some(code),
+            signal: None,
+        }
     }
 }
