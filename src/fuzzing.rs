@@ -1,14 +1,20 @@
 //! What `scripts/fuzz` checks: one function for each parser that joinder has of its own. Each takes any bytes, and must neither panic
 //! nor hang. An input that has made one fail goes into `.fuzz/seeds`, where the test below finds it.
 
+#![expect(
+    clippy::missing_panics_doc,
+    reason = "a panic is how each of them reports a finding"
+)]
+
 use std::fs;
 use std::path::Path;
 
 use crate::event::upstream::kubeadm;
-use crate::runner::{Replay, Request};
+use crate::plan::Request;
+use crate::runner::Replay;
 use crate::sys::process::{Lines, Pipe};
 use crate::sys::redact::Redactor;
-use crate::{agent, kinder, report};
+use crate::{agent, kinder, record, report};
 
 /// A workflow: its plans, or its errors as they are shown.
 pub fn workflow(input: &[u8]) {
@@ -34,7 +40,7 @@ pub fn events(input: &[u8]) {
     with_file("events.jsonl", input, |folder, _| {
         if report::rebuild(folder).is_ok() {
             let mut replay = Replay::default();
-            report::events(folder, |entry| drop(replay.apply(entry))).expect("it was read before");
+            record::events(folder, |entry| drop(replay.apply(entry))).expect("it was read before");
         }
     });
 }
@@ -42,7 +48,7 @@ pub fn events(input: &[u8]) {
 /// A ledger gives a table or a warning.
 pub fn ledger(input: &[u8]) {
     with_file("rounds.jsonl", input, |_, file| {
-        if let Ok(merged) = report::merge(&[file.to_owned()]) {
+        if let Ok(merged) = crate::ledger::merge(&[file.to_owned()]) {
             assert!(!merged.table.is_empty() || !merged.doubts.is_empty());
         }
     });

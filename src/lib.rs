@@ -15,10 +15,18 @@ pub mod expect;
 pub mod fault;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+pub mod image;
+pub mod invariant;
 pub mod kinder;
 pub mod kubeadm;
+pub mod ledger;
+pub mod plan;
+pub mod qualify;
+pub mod record;
 pub mod report;
 pub mod runner;
+pub mod state;
 pub mod step;
 pub mod sys;
+pub mod text;
 pub mod workflow;

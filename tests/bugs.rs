@@ -6,7 +6,7 @@ use std::path::Path;
 
 use joinder::expect::{Affected, Build, Builds, KnownBad};
 use joinder::kinder::plans;
-use joinder::runner::{Plan, Request, Step};
+use joinder::plan::{Plan, Request, Step};
 
 const PAGE: &str = "docs/results/known-bugs.md";
 /// The column of the page that is made from `knownBad`.

@@ -22,8 +22,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use joinder::kinder::{plans, plans_of_text};
-use joinder::report::merge;
-use joinder::runner::Request;
+use joinder::ledger::merge;
+use joinder::plan::Request;
 use serde_json::Value;
 
 /// The description of the language, below the root.

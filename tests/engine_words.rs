@@ -9,9 +9,9 @@ use std::thread;
 use std::time::Duration;
 
 use joinder::engine::api::Subnet;
-use joinder::engine::deadline::Deadline;
 use joinder::engine::docker::DockerEngine;
 use joinder::engine::label::Labels;
+use joinder::engine::timeouts::Deadline;
 use joinder::engine::{ContainerSpec, Fault, NetworkSpec, Runtime, RuntimeError};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

@@ -6,9 +6,29 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The folders below `src/`, lowest first: each imports only from those above it in this list.
-const FOLDERS: [&str; 14] = [
-    "sys", "event", "workflow", "engine", "agent", "cluster", "kubeadm", "fault", "step", "expect",
-    "runner", "kinder", "report", "cli",
+const FOLDERS: [&str; 22] = [
+    "sys",
+    "event",
+    "state",
+    "text",
+    "workflow",
+    "engine",
+    "image",
+    "agent",
+    "cluster",
+    "kubeadm",
+    "fault",
+    "step",
+    "expect",
+    "invariant",
+    "plan",
+    "kinder",
+    "record",
+    "ledger",
+    "report",
+    "runner",
+    "qualify",
+    "cli",
 ];
 
 /// A file with one job stays below this, with its tests. Split a file by its jobs, not by its length.

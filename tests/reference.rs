@@ -40,7 +40,7 @@ const FILE: &str = "docs/reference/file.md";
 
 const FILE_HEAD: &str = "# The workflow file
 
-<!-- Made from the comments in src/runner/plan and src/workflow/value: JOINDER_UPDATE=1 cargo test --test reference -->
+<!-- Made from the comments in src/plan and src/workflow/value: JOINDER_UPDATE=1 cargo test --test reference -->
 
 The keys of a [workflow](../workflows.md). A duration has its unit, as `500ms`, `20s` or `1h30m`; so has a size, as `512B` or `300MiB`.
 ";

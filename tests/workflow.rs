@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use joinder::kinder::{plans, plans_of_text};
-use joinder::runner::{Loaded, Request, Step};
+use joinder::plan::{Loaded, Request, Step};
 
 fn request(vars: &[(&str, &str)]) -> Request {
     let vars = vars

@@ -6,7 +6,7 @@
 use std::fs::{create_dir_all, read_to_string, write};
 use std::path::{Path, PathBuf};
 
-use super::proc::{Component, Proc};
+use super::procfs_reader::{Component, Proc};
 use crate::event::Usage;
 
 /// The cgroups as a node sees them: its own cgroup is their root.
@@ -192,7 +192,7 @@ fn operations(text: &str, name: &str) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::proc::tests::tree;
+    use super::super::procfs_reader::tests::tree;
     use super::*;
 
     /// The layout in a node of Docker 20.10 on Linux 6.18 with cgroup v1: for CPU time, the kubelet shares its cgroup with all others.

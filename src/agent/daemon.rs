@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 
-use super::proc::{Component, Proc};
+use super::procfs_reader::{Component, Proc};
 use crate::sys::wait::{Attempt, Patience, wait};
 
 /// Before it exits, etcd transfers its leadership, which may take some seconds.

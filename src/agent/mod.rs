@@ -2,44 +2,44 @@
 //!
 //! `serve` and the modules that it calls run in the node; `client` runs on the host. Other folders use only `client`.
 
-mod balance;
 mod cgroup;
 mod client;
 mod cri;
 mod daemon;
+mod dry_run;
 pub mod etcd;
 mod etcd_log;
+mod etcd_sampler;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
-mod idle;
+mod http_client;
+mod init_process;
 mod inspect;
-mod kube;
 mod kubelet_log;
 mod load;
+mod load_balancer;
 mod manifest;
-mod meter;
 pub mod pki;
-mod pretend;
-mod proc;
-mod process;
+mod procfs_reader;
 mod protocol;
 mod proxy;
-mod run;
+mod remote_process;
 mod serve;
+mod spawn;
 mod tls;
-mod watch;
+mod usage_sampler;
 
-pub use balance::{BACKENDS, balance};
 pub use client::{Agent, AgentError, Piece, Replies};
-pub use idle::idle;
+pub use dry_run::pretend;
+pub use init_process::idle;
 pub use inspect::InspectOptions;
 pub use load::{Client, Load};
-pub use meter::is_ready;
-pub use pretend::pretend;
-pub use process::{Output, Process};
+pub use load_balancer::{BACKENDS, balance};
 pub use protocol::{Call, CallResult, Reply, Request};
 pub use proxy::{Act, Disturb, Side};
+pub use remote_process::{Output, Process};
 pub use serve::serve;
+pub use usage_sampler::is_ready;
 
 pub use crate::sys::process::Pipe;
 pub use etcd::{EtcdAccess, MemberChange};

@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::cgroup::Groups;
-use super::proc::Proc;
+use super::procfs_reader::Proc;
 use super::protocol::{Answers, Call, CallResult, Reply, Request};
 use super::proxy::{self, Script};
-use super::{cri, daemon, inspect, kube, load, meter, run, watch};
+use super::{cri, daemon, etcd_sampler, http_client, inspect, load, spawn, usage_sampler};
 use crate::sys::clock::Stamp;
 use crate::sys::wait::timeout;
 
@@ -122,11 +122,11 @@ async fn carry_out(
     script: Script,
 ) {
     let last = match call {
-        Call::Run { argv, env } => run::run(&argv, &env, &answers, &stop, grace).await,
+        Call::Run { argv, env } => spawn::run(&argv, &env, &answers, &stop, grace).await,
         Call::Proxy => {
             let heard = answers.clone();
             let ended = proxy::serve(
-                Path::new(watch::PKI),
+                Path::new(etcd_sampler::PKI),
                 script,
                 Arc::new(move |said| heard.say(said)),
                 &stop,
@@ -137,7 +137,7 @@ async fn carry_out(
                 .map_err(|why| format!("the proxy of etcd's calls: {why}"))
         }
         // etcd would make the change although nobody waits for it
-        Call::Change { etcd, change } => Ok(watch::change(&etcd, &change).await),
+        Call::Change { etcd, change } => Ok(etcd_sampler::change(&etcd, &change).await),
         call => tokio::select! {
             // so that what ends immediately is always done
             biased;
@@ -164,29 +164,30 @@ async fn answer(
         }
         Call::Cri { socket } => cri::ready(&socket).await?,
         Call::Get { server, path } => {
-            let (status, body) = kube::get(kube::ADMIN_CONF, Some(&server), &path).await?;
+            let (status, body) =
+                http_client::get(http_client::ADMIN_CONF, Some(&server), &path).await?;
             return Ok(CallResult::Answer { status, body });
         }
         Call::Metrics => {
-            let (status, body) = kube::plain(meter::METRICS, "/metrics").await?;
+            let (status, body) = http_client::plain(usage_sampler::METRICS, "/metrics").await?;
             return Ok(CallResult::Answer { status, body });
         }
-        Call::Watch { etcd, every, busy } => watch::watch(etcd, every, busy, answers).await,
-        Call::Meter { node, every, log } => meter::meter(&node, log, every, answers).await,
+        Call::Watch { etcd, every, busy } => etcd_sampler::watch(etcd, every, busy, answers).await,
+        Call::Meter { node, every, log } => usage_sampler::meter(&node, log, every, answers).await,
         Call::Members { etcd } => {
             return Ok(CallResult::Members {
-                members: watch::settled_members(&etcd).await?,
+                members: etcd_sampler::settled_members(&etcd).await?,
             });
         }
         Call::DataHash { etcd, revision } => {
-            let hash = watch::data_hash(&etcd, revision).await?;
+            let hash = etcd_sampler::data_hash(&etcd, revision).await?;
             answers.notice(Stamp::now(), hash);
         }
         Call::Put {
             etcd,
             entries,
             size,
-        } => return Ok(watch::put(&etcd, entries, size).await),
+        } => return Ok(etcd_sampler::put(&etcd, entries, size).await),
         Call::Spawn { argv, env, log } => daemon::spawn(&argv, &env, &log).await?,
         Call::End { program, kill } => daemon::end(&program, kill, stop).await?,
         Call::Runs { program } => drop(daemon::find(&program)?),

@@ -6,15 +6,15 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::args::WatchOutput;
-use super::{ATTACH, Ended, EnvironmentError, Exit, Signals, show};
+use super::{ATTACH, Ended, EnvironmentError, Exit, Signals, stdout};
 use crate::cluster;
 use crate::cluster::node::Role;
 use crate::cluster::observe::Observer;
-use crate::event::Bus;
 use crate::kubeadm::predict::{Advice, Answer};
-use crate::kubeadm::situation;
-use crate::report::plain;
+use crate::kubeadm::probe;
+use crate::state::Bus;
 use crate::sys::wait::pause;
+use crate::text::plain;
 
 /// etcd counts a connection between voters only after 5 s. Its age cannot be queried, so wait at most this long.
 const ENOUGH: Duration = Duration::from_secs(8);
@@ -27,8 +27,8 @@ pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> Ended {
         return Ok(signals.or(Exit::Inconclusive));
     };
     match output {
-        Some(WatchOutput::Json) => show::json(&serde_json::to_value(&advice).unwrap_or_default()),
-        None => show::write(&plain(&text(name, &advice))),
+        Some(WatchOutput::Json) => stdout::json(&serde_json::to_value(&advice).unwrap_or_default()),
+        None => stdout::write(&plain(&text(name, &advice))),
     }?;
     Ok(exit(advice.answer))
 }
@@ -63,7 +63,7 @@ async fn sample(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>>
     loop {
         let advice = tokio::select! {
             () = soft.cancelled() => return Ok(None),
-            advice = situation::advice(&cluster.nodes, &absent, &observer) => advice,
+            advice = probe::advice(&cluster.nodes, &absent, &observer) => advice,
         };
         if advice.answer != Answer::CannotTell || Instant::now() >= end {
             return Ok(Some(advice));

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 
-use super::value::{Partition, pair, patience, rounds, seed};
+use super::arg_parsers::{Partition, pair, patience, rounds, seed};
 use crate::workflow::Choice;
 
 #[derive(Debug, Args)]

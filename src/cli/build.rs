@@ -5,10 +5,9 @@ use std::path::PathBuf;
 use anyhow::anyhow;
 use clap::Args;
 
-use super::{Ended, Exit, Failure, Signals, diag};
-use crate::engine::image::{
-    self, Built, EtcdPlan, ImageError, ImagePlan, Source, default_versions,
-};
+use super::{Ended, Exit, Failure, Signals, stderr};
+use crate::image;
+use crate::image::{Built, EtcdPlan, ImageError, ImagePlan, Source, default_versions};
 use crate::sys::env;
 
 #[derive(Debug, Args)]
@@ -100,7 +99,7 @@ pub(super) async fn node_image(args: NodeImageArgs) -> Ended {
         runtime.as_ref(),
         &env::cache_dir(),
         &signals.stop,
-        &diag::say,
+        &stderr::say,
     )
     .await;
     Ok(finish(&signals.end(built)?))
@@ -123,7 +122,7 @@ pub(super) async fn etcd_image(args: EtcdImageArgs) -> Ended {
         runtime.as_ref(),
         &env::cache_dir(),
         &signals.stop,
-        &diag::say,
+        &stderr::say,
     )
     .await;
     Ok(finish(&signals.end(built)?))
@@ -137,7 +136,7 @@ pub(super) async fn capi_managers(args: CapiManagersArgs) -> Ended {
         runtime.as_ref(),
         &env::cache_dir(),
         &signals.stop,
-        &diag::say,
+        &stderr::say,
     )
     .await;
     Ok(finish(&signals.end(built)?))
@@ -147,13 +146,13 @@ pub(super) async fn capi_managers(args: CapiManagersArgs) -> Ended {
 fn planned<P: ToString>(plan: Result<P, ImageError>, print: bool) -> Result<Option<P>, Failure> {
     let plan = plan.map_err(|e| Exit::BadCommandLine.because(e))?;
     if print {
-        diag::say(&plan.to_string());
+        stderr::say(&plan.to_string());
     }
     Ok((!print).then_some(plan))
 }
 
 fn finish(built: &Built) -> Exit {
-    diag::say(&format!(
+    stderr::say(&format!(
         "{} {}",
         built.name,
         if built.reused {
@@ -162,5 +161,5 @@ fn finish(built: &Built) -> Exit {
             "is built"
         }
     ));
-    diag::after_removal(&built.left)
+    stderr::after_removal(&built.left)
 }

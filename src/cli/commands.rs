@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
+use super::arg_parsers::path;
 use super::args::{
     ExecArgs, NameArgs, Output, OutputArgs, RunArgs, VarArgs, WatchArgs, WatchOutput, WorkflowArgs,
 };
@@ -15,7 +16,6 @@ use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
 use super::kinder::variant::{FilesArgs, VariantArgs};
 use super::migrate::MigrateArgs;
 use super::qualify::QualifyArgs;
-use super::value::path;
 
 /// Creates real kubeadm clusters in containers, watches etcd while control planes join, and checks the result.
 #[derive(Debug, Parser)]

@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Context, anyhow, bail};
 
 use super::exec::{beside, select};
-use super::{ATTACH, Ended, EnvironmentError, Exit, Signals, UsageError, diag};
+use super::{ATTACH, Ended, EnvironmentError, Exit, Signals, UsageError, stderr};
 use crate::cluster;
 use crate::cluster::node::{self, NodeError};
 
@@ -83,7 +83,7 @@ async fn run(
         };
         let left = left.with_context(|| format!("cannot copy {copy}"))?;
         if !left.is_empty() {
-            diag::say(&format!(
+            stderr::say(&format!(
                 "warning: the copy of {what} skipped {}",
                 left.join("; ")
             ));

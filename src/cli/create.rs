@@ -6,26 +6,31 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use clap::{Args, ValueEnum};
 
+use super::arg_parsers::{node_version, path};
 use super::args::NodeArgs;
-use super::images;
 use super::kinder::{self, InvokedAs};
 use super::rounds::ScheduledCase;
 use super::run::{artifacts_dir, begun, report};
-use super::value::{node_version, path};
-use super::{Ended, Exit, Failure, Signals, case, diag, dry_run, kubeconfig, show};
+use super::{
+    Ended, Exit, Failure, Signals, case_setup, dry_run, images, kubeconfig, stderr, stdout,
+};
 use crate::cluster::{Extras, Topology};
-use crate::engine::image::ImageProvider;
-use crate::engine::image::version::{Version, VersionRequest};
 use crate::engine::label::Lifetime;
-use crate::event::{Bus, Event};
-use crate::expect::{Expectations, Invariants, NodesReady};
-use crate::report::{Artifacts, plain};
-use crate::runner::{self, Plan, Step, Task};
+use crate::event::Event;
+use crate::expect::{Expectations, NodesReady};
+use crate::image::ImageProvider;
+use crate::image::version::{Version, VersionRequest};
+use crate::invariant::Invariants;
+use crate::plan::{Plan, Step, Task};
+use crate::report::Artifacts;
+use crate::runner;
+use crate::state::Bus;
 use crate::step::{Create, Init, Join, Order};
 use crate::sys::clock::Stamp;
 use crate::sys::random;
 use crate::sys::shell::quoted;
 use crate::sys::wait::multiply_limits;
+use crate::text::plain;
 use crate::workflow::{ClusterSpec, Compare, EtcdSpec, Load, NodeVersion, Span};
 
 #[expect(clippy::struct_excessive_bools, reason = "one flag each")]
@@ -165,7 +170,7 @@ pub(super) async fn cluster(args: CreateArgs, called: InvokedAs) -> Ended {
         ..Plan::default()
     };
     if args.dry_run {
-        return show::write(&plain(&dry_run::describe(&plan)));
+        return stdout::write(&plain(&dry_run::describe(&plan)));
     }
     let signals = Signals::listen();
     signals.end(execute(&args, plan, called, &signals).await)
@@ -204,7 +209,7 @@ fn tasks(args: &CreateArgs, topology: &Topology) -> Vec<Task> {
         });
     }
     for (at, task) in tasks.iter_mut().enumerate() {
-        (task.index, task.timeout) = (at + 1, Span(case::STEP_LIMIT));
+        (task.index, task.timeout) = (at + 1, Span(case_setup::STEP_LIMIT));
     }
     tasks
 }
@@ -216,14 +221,14 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
     let events = Bus::new();
     if args.external_etcd {
         super::doctor::preflight(runtime.as_ref(), &plan.topology).await?;
-        let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &diag::say)?;
+        let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &stderr::say)?;
         plan.topology.extras.external_etcd = Some(
             images::external_etcd(&plan, &args.nodes, args.etcd_version.as_deref(), &provider)
                 .await?,
         );
     }
     let plan = &plan;
-    let mut world = case::world(
+    let mut world = case_setup::world(
         plan,
         &args.nodes,
         (&run, seed),
@@ -252,7 +257,7 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
         rounds: 1,
         seed,
     };
-    events.publish(case::started(
+    events.publish(case_setup::started(
         &turn,
         &[],
         (&world.images, &args.nodes),
@@ -260,7 +265,7 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
         "",
         String::new(),
     ));
-    case::warn(&world, &about);
+    case_setup::warn(&world, &about);
     // Keep the cluster on success; after a failure remove it unless --retain is set.
     let mut result = runner::run(plan, &mut world, &signals.stop, true).await;
     let failed = result.failed.is_some() || signals.stop.soft.is_cancelled();
@@ -280,14 +285,14 @@ async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: 
             let exported =
                 kubeconfig::export(&plan.topology.name, own.as_deref(), false, called).await;
             if let Err(Failure(_, why)) = exported {
-                diag::say(&format!(
+                stderr::say(&format!(
                     "warning: the cluster runs, but kubectl does not know it: {}",
                     why.trim_start_matches("error: ")
                 ));
                 own = file;
             }
         }
-        diag::say(&hint(
+        stderr::say(&hint(
             &plan.topology.name,
             args.nodes_only,
             own.as_deref(),
@@ -326,10 +331,10 @@ mod tests {
 
     use super::*;
     use crate::cli::commands::{self, Cli, Command};
-    use crate::cli::manual;
+    use crate::cli::help;
 
     fn created(called: InvokedAs) -> CreateArgs {
-        let matches = manual::command(called)
+        let matches = help::command(called)
             .try_get_matches_from(["x", "create", "cluster"])
             .expect("fine");
         let cli = Cli::from_arg_matches(&matches).expect("fine");

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::case::REMOVAL;
-use super::{Ended, Exit, InvokedAs, Signals, diag, engine};
+use super::case_setup::REMOVAL;
+use super::{Ended, Exit, InvokedAs, Signals, engine, stderr};
 use crate::cluster;
 use crate::engine::label;
 
@@ -14,13 +14,13 @@ pub(super) async fn cluster(name: &str, kubeconfig: Option<&Path>, called: Invok
     let labels = [format!("{}={name}", label::CLUSTER)];
     let gone = cluster::remove(runtime.as_ref(), &labels, REMOVAL, &signals.stop.hard).await;
     if gone.removed.is_empty() && gone.left.is_empty() {
-        diag::say(&format!("no cluster {name:?}"));
+        stderr::say(&format!("no cluster {name:?}"));
     } else {
-        diag::say(&format!("removed {}", gone.removed.join(", ")));
+        stderr::say(&format!("removed {}", gone.removed.join(", ")));
     }
     if !gone.left.is_empty() {
-        let exit = diag::after_removal(&gone.left);
-        diag::say("hint: try again, or remove it by hand with the engine's own command");
+        let exit = stderr::after_removal(&gone.left);
+        stderr::say("hint: try again, or remove it by hand with the engine's own command");
         return Ok(exit);
     }
     let forgotten = super::kubeconfig::forget(&called.context(name), kubeconfig).await;
@@ -46,7 +46,7 @@ pub(super) async fn clusters(
     }
     let mut worst = Exit::Passed;
     for name in names {
-        let exit = diag::exit(self::cluster(&name, kubeconfig, called).await);
+        let exit = stderr::exit(self::cluster(&name, kubeconfig, called).await);
         if worst == Exit::Passed {
             worst = exit;
         }

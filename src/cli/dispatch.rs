@@ -8,8 +8,8 @@ use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
 use super::kinder::{action, e2e, test, variant};
 use super::run::OutputStyle;
 use super::{
-    Ended, Exit, Failure, advise, build, cp, create, delete, diag, doctor, exec, export, fork, gc,
-    get, kinder, kubeconfig, lint, manual, migrate, parse, qualify, report, run, runs, schema,
+    Ended, Exit, Failure, advise, build, cp, create, delete, doctor, exec, export, fork, gc, get,
+    help, kinder, kubeconfig, lint, migrate, parse, qualify, report, run, runs, schema, stderr,
     version, watch,
 };
 use crate::agent;
@@ -50,7 +50,7 @@ pub fn main() -> Exit {
         .worker_threads(2)
         .enable_all()
         .build();
-    called.exit(diag::exit(unexpected("cannot start", runtime).and_then(
+    called.exit(stderr::exit(unexpected("cannot start", runtime).and_then(
         |runtime| {
             let ended = runtime.block_on(dispatch(cli, called));
             // A blocked read of standard input must not keep the process alive.
@@ -64,7 +64,7 @@ pub fn main() -> Exit {
 fn print_parse_error(error: &clap::Error) -> io::Result<()> {
     let text = error.to_string();
     if error.use_stderr() && printable(&text) != text {
-        diag::say(text.trim_end());
+        stderr::say(text.trim_end());
         return Ok(());
     }
     error.print()
@@ -75,7 +75,7 @@ fn check_level(level: Option<&str>) {
     if let Some(level) =
         level.filter(|level| !LEVELS.contains(&level.to_ascii_lowercase().as_str()))
     {
-        diag::say(&format!(
+        stderr::say(&format!(
             "warning: invalid log level {level:?}; valid: {}",
             LEVELS.join(", ")
         ));
@@ -88,7 +88,7 @@ fn end_on_panic() {
     let usual = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {
         usual(panic);
-        diag::say(
+        stderr::say(
             "error: this is a bug in joinder; please report the lines above. `joinder gc` removes what this run left behind",
         );
         #[expect(
@@ -163,8 +163,8 @@ async fn dispatch(cli: Cli, called: kinder::InvokedAs) -> Ended {
         Command::Gc => gc::collect().await,
         Command::Doctor { nodes, output } => doctor::doctor(nodes, output).await,
         Command::Version { output } => version::version(output).await,
-        Command::Completion { shell } => manual::completion(shell),
-        Command::Man { dir } => manual::man(&dir),
+        Command::Completion { shell } => help::completion(shell),
+        Command::Man { dir } => help::man(&dir),
         Command::Agent {
             idle,
             balance,

@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
-use crate::engine::image::default_versions;
-use crate::runner::{Language, Plan, Task};
+use crate::image::default_versions;
+use crate::plan::{Language, Plan, Task};
 use crate::sys::clock::human;
 use crate::workflow::{Choice, Discovery, Load};
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::args::ExecArgs;
 use super::{
-    ATTACH, Ended, EnvironmentError, Exit, InvokedAs, OutputError, Signals, UsageError, diag, show,
-    terminal,
+    ATTACH, Ended, EnvironmentError, Exit, InvokedAs, OutputError, Signals, UsageError, stderr,
+    stdout, terminal,
 };
 use crate::agent::{AgentError, Output, Pipe};
 use crate::cluster::node::Node;
@@ -61,13 +61,13 @@ async fn run(args: &ExecArgs, called: InvokedAs, signals: &Signals) -> anyhow::R
         };
     }
     for node in &absent {
-        diag::say(&format!("error: {node}"));
+        stderr::say(&format!("error: {node}"));
     }
     let several = nodes.len() > 1;
     let mut code = 0;
     for node in nodes {
         if several {
-            diag::say(&format!("# {}", node.name));
+            stderr::say(&format!("# {}", node.name));
         }
         let ended = follow(&node, &args.command, stop).await?;
         code = if code == 0 { ended } else { code };
@@ -125,7 +125,7 @@ async fn follow(node: &Node, command: &[String], stop: &Stop) -> anyhow::Result<
                 pipe, text, more, ..
             }) => {
                 let end = if more { "" } else { "\n" };
-                show::forward(pipe == Pipe::Err, format!("{text}{end}").as_bytes())
+                stdout::forward(pipe == Pipe::Err, format!("{text}{end}").as_bytes())
                     .map_err(OutputError)?;
             }
             // The shell's message for a program that was ended by a signal.
@@ -134,7 +134,7 @@ async fn follow(node: &Node, command: &[String], stop: &Stop) -> anyhow::Result<
             }
             // The shell's exit code for a missing program.
             Err(e @ AgentError::Refused { .. }) => {
-                diag::say(&format!("error: {e}"));
+                stderr::say(&format!("error: {e}"));
                 return Ok(127);
             }
             Err(e) => return Err(e.into()),

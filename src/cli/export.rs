@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{ATTACH, Ended, Exit, diag, engine, show};
+use super::{ATTACH, Ended, Exit, engine, stderr, stdout};
 use crate::cluster;
 
 pub(super) async fn logs(name: &str, dir: Option<PathBuf>) -> Ended {
@@ -11,11 +11,11 @@ pub(super) async fn logs(name: &str, dir: Option<PathBuf>) -> Ended {
         .await?
         .export_logs(&dir)
         .await;
-    let shown = show::write(&format!("{}\n", dir.display()));
+    let shown = stdout::write(&format!("{}\n", dir.display()));
     if missing.is_empty() {
         return shown;
     }
-    diag::say(&format!(
+    stderr::say(&format!(
         "error: some logs could not be read:\n  {}",
         missing.join("\n  ")
     ));

@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow};
 use clap::Args;
 
+use super::arg_parsers::path;
 use super::args::NameArgs;
-use super::case::REMOVAL;
-use super::value::path;
-use super::{ATTACH, Ended, Exit, Failure, InvokedAs, Signals, diag, doctor, kubeconfig};
+use super::case_setup::REMOVAL;
+use super::{ATTACH, Ended, Exit, Failure, InvokedAs, Signals, doctor, kubeconfig, stderr};
 use crate::cluster::node::Overrides;
 use crate::cluster::{self, Creation, Saved};
 use crate::engine::label::{self, Lifetime};
-use crate::event::Bus;
+use crate::state::Bus;
 use crate::sys::clock::{Stamp, human};
 use crate::sys::random;
 use crate::sys::shell::quoted;
@@ -61,7 +61,7 @@ pub(super) async fn save(
     let cluster = cluster::attach(&runtime, &name, ATTACH).await?;
     let saved = Saved::describe(&cluster, runtime.as_ref()).await?;
     let unfinished = private_folder(&dir).with_context(|| format!("cannot create {shown}"))?;
-    diag::say(&format!(
+    stderr::say(&format!(
         "restarting the nodes of cluster {name} to copy their files"
     ));
     signals.end(
@@ -70,10 +70,10 @@ pub(super) async fn save(
             .await,
     )?;
     std::fs::rename(&unfinished, &dir).with_context(|| format!("cannot create {shown}"))?;
-    diag::say(&format!(
+    stderr::say(&format!(
         "cluster {name} is saved and runs again. To return to this state:\n"
     ));
-    diag::say(&format!(
+    stderr::say(&format!(
         "joinder delete cluster --name {name}\njoinder fork {}",
         quoted(&shown)
     ));
@@ -100,7 +100,7 @@ pub(super) async fn fork(args: ForkArgs, called: InvokedAs) -> Ended {
     let runtime = signals.runtime().await?;
     let (topology, images) = saved.plan(runtime.as_ref()).await?;
     doctor::preflight(runtime.as_ref(), &topology).await?;
-    diag::say(&format!(
+    stderr::say(&format!(
         "starting a fork of cluster {}, Kubernetes {}, saved at {:.0}",
         saved.name, saved.kubernetes, saved.time
     ));
@@ -128,10 +128,10 @@ pub(super) async fn fork(args: ForkArgs, called: InvokedAs) -> Ended {
             &signals.stop.hard,
         )
         .await;
-        diag::after_removal(&gone.left);
+        stderr::after_removal(&gone.left);
     }
     let [api, all] = [signals.end(started)?, Stamp::now()].map(|time| human(time.since(began)));
-    diag::say(&format!(
+    stderr::say(&format!(
         "the fork is ready after {all}; its API answered after {api}"
     ));
     let exported = kubeconfig::export(&saved.name, args.kubeconfig.as_deref(), false, called).await;

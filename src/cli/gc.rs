@@ -1,7 +1,7 @@
 //! `joinder gc`: removes what crashed joinder processes left behind.
 
-use super::case::REMOVAL;
-use super::{Ended, Signals, diag};
+use super::case_setup::REMOVAL;
+use super::{Ended, Signals, stderr};
 use crate::cluster::{self, GarbageReport, UncertainRun};
 use crate::sys::shell::quoted;
 
@@ -11,8 +11,8 @@ pub(super) async fn collect() -> Ended {
     let report = signals
         .end(cluster::collect_garbage(runtime.as_ref(), REMOVAL, &signals.stop.hard).await)?;
 
-    diag::say(&describe(&report));
-    Ok(diag::after_removal(&report.left))
+    stderr::say(&describe(&report));
+    Ok(stderr::after_removal(&report.left))
 }
 
 fn describe(report: &GarbageReport) -> String {

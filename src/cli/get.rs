@@ -7,16 +7,18 @@ use anyhow::anyhow;
 use serde_json::{Value, json};
 
 use super::args::VarArgs;
-use super::{ATTACH, Ended, Exit, InvokedAs, Output, diag, engine, files, images, show};
+use super::{
+    ATTACH, Ended, Exit, InvokedAs, Output, engine, images, load_workflows, stderr, stdout,
+};
 use crate::cluster::{self, Found};
-use crate::engine::image::Published;
 use crate::engine::{Container, label};
+use crate::image::Published;
 use crate::workflow::{example, examples};
 
 pub(super) async fn clusters(output: Output) -> Ended {
     let all = cluster::clusters(engine().await?.as_ref()).await?;
     if all.is_empty() && matches!(output, Output::Name | Output::Table) {
-        diag::say("no clusters");
+        stderr::say("no clusters");
     }
     let running = |c: &Found| c.nodes.iter().filter(|n| n.state == "running").count();
     let rows = all.iter().map(|c| {
@@ -27,7 +29,7 @@ pub(super) async fn clusters(output: Output) -> Ended {
             c.run.clone(),
         ]
     });
-    show::rows(
+    stdout::rows(
         output,
         ["NAME", "NODES", "STATE", "RUN"],
         rows.collect(),
@@ -58,7 +60,7 @@ pub(super) async fn nodes(name: &str, output: Output, called: InvokedAs) -> Ende
     let rows = all
         .iter()
         .map(|n| [n.name.clone(), role(n), n.state.clone(), address(n)]);
-    show::rows(
+    stdout::rows(
         output,
         ["NAME", "ROLE", "STATE", "ADDRESS"],
         rows.collect(),
@@ -67,7 +69,7 @@ pub(super) async fn nodes(name: &str, output: Output, called: InvokedAs) -> Ende
 }
 
 pub(super) async fn kubeconfig(name: &str, internal: bool) -> Ended {
-    show::verbatim(
+    stdout::verbatim(
         &cluster::attach(&engine().await?, name, ATTACH)
             .await?
             .kubeconfig(internal)
@@ -78,13 +80,13 @@ pub(super) async fn kubeconfig(name: &str, internal: bool) -> Ended {
 /// The examples that are part of joinder, or the text of one.
 pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
     if let Some(name) = name {
-        return show::verbatim(&example(name).map_err(|hint| {
+        return stdout::verbatim(&example(name).map_err(|hint| {
             Exit::BadCommandLine.because(anyhow!("no example {}; {hint}", name.display()))
         })?);
     }
 
     let published = Published::load()?;
-    let request = files::request(&VarArgs::default());
+    let request = load_workflows::request(&VarArgs::default());
     let mut rows = Vec::new();
     let mut entries = Vec::new();
     for (name, text) in examples() {
@@ -93,7 +95,7 @@ pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
             .find_map(|line| line.strip_prefix("summary: "))
             .unwrap_or_default()
             .to_owned();
-        let loaded = files::load(&[name.clone().into()], &request)?;
+        let loaded = load_workflows::load(&[name.clone().into()], &request)?;
         let needs = images::needs(
             loaded.iter().flat_map(|(_, loaded)| &loaded.plans),
             &published,
@@ -104,9 +106,9 @@ pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
     }
 
     let notes = notes_on_needs(&rows);
-    let shown = show::rows(output, ["NAME", "SUMMARY", "NEEDS"], rows, &entries.into());
+    let shown = stdout::rows(output, ["NAME", "SUMMARY", "NEEDS"], rows, &entries.into());
     if output == Output::Name && !notes.is_empty() {
-        diag::say(&format!(
+        stderr::say(&format!(
             "\nSome need more than the published node images. joinder downloads releases and etcd by itself.\n{notes}"
         ));
     }

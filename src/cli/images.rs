@@ -7,12 +7,13 @@ use anyhow::{Context, bail};
 use super::args::NodeArgs;
 use super::{EnvironmentError, UsageError};
 use crate::cluster::Images;
-use crate::engine::image::find::{self, reference};
-use crate::engine::image::version::VersionRequest;
-use crate::engine::image::{ImageError, ImageProvider, Published, is_own_build, node_versions};
 use crate::engine::{Image, label};
 use crate::event::UsedImage;
-use crate::runner::{Plan, Step};
+use crate::image::lookup::local_images;
+use crate::image::lookup::local_images::reference;
+use crate::image::version::VersionRequest;
+use crate::image::{ImageError, ImageProvider, Published, is_own_build, node_versions};
+use crate::plan::{Plan, Step};
 use crate::step::Upgrade;
 
 /// As `docker images` prints an ID.
@@ -52,7 +53,7 @@ pub(super) async fn provide(
     }
     add_upgrade_images(plan, args.upgrade_image.as_deref(), &mut images, provider).await?;
     if let Some(version) = cluster_api_version(plan) {
-        let image = find::cluster_api(provider.runtime, version).await?;
+        let image = local_images::cluster_api(provider.runtime, version).await?;
         images.management = Some(Box::new(with_versions(&image, provider).await?));
     }
     Ok(images)
@@ -119,7 +120,7 @@ pub(super) fn needs<'a>(
                 .as_ref()
                 .map(|name| format!("image {name}")),
         );
-        needs.extend(cluster_api_version(plan).map(find::cluster_api_command));
+        needs.extend(cluster_api_version(plan).map(local_images::cluster_api_command));
     }
     needs.into_iter().collect()
 }
@@ -320,7 +321,7 @@ mod tests {
 
     use super::*;
     use crate::cli::args::VarArgs;
-    use crate::cli::files;
+    use crate::cli::load_workflows;
     use crate::engine::fake::{FakeEngine, Prints};
     use crate::sys::stop::Stop;
     use crate::workflow::examples;
@@ -339,8 +340,11 @@ mod tests {
     }
 
     fn plans(workflow: impl Into<PathBuf>) -> Vec<Plan> {
-        let loaded =
-            files::load(&[workflow.into()], &files::request(&VarArgs::default())).expect("valid");
+        let loaded = load_workflows::load(
+            &[workflow.into()],
+            &load_workflows::request(&VarArgs::default()),
+        )
+        .expect("valid");
         loaded
             .into_iter()
             .flat_map(|(_, loaded)| loaded.plans)

@@ -11,12 +11,11 @@ use anyhow::{Context, bail};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use super::{ATTACH, Ended, EnvironmentError, Exit, InvokedAs, diag, engine};
+use super::{ATTACH, Ended, EnvironmentError, Exit, InvokedAs, engine, stderr};
 use crate::cluster;
-use crate::sys::env;
 use crate::sys::file::{replaceable, write_atomic};
-use crate::sys::input;
 use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::{env, input};
 
 /// A kubeconfig with thousands of clusters is smaller.
 const MAX_BYTES: u64 = 256 << 20;
@@ -39,7 +38,7 @@ pub(super) async fn export(
     let own = parse(&own).context(EnvironmentError("cannot parse kubeadm's kubeconfig".into()))?;
     let path = to_merge_into(&paths(file)?);
     change(&path, |there| merge(there, &own, &entry).map(Some)).await?;
-    diag::say(&format!(
+    stderr::say(&format!(
         "context {entry} was added to {} and is now the current one",
         path.display()
     ));

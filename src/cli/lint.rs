@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::args::VarArgs;
-use super::{Ended, diag, show};
-use crate::report::plain;
-use crate::runner::Loaded;
+use super::{Ended, stderr, stdout};
+use crate::plan::Loaded;
+use crate::text::plain;
 
 pub(super) fn lint(files: &[PathBuf], vars: &VarArgs) -> Ended {
     let count = |n: usize, what: &str| {
@@ -28,7 +28,7 @@ pub(super) fn lint(files: &[PathBuf], vars: &VarArgs) -> Ended {
             count(tasks, "task")
         )
     };
-    let each = super::files::load(files, &super::files::request(vars))?;
+    let each = super::load_workflows::load(files, &super::load_workflows::request(vars))?;
     for (file, loaded) in &each {
         let warnings: BTreeSet<&String> = loaded
             .plans
@@ -42,7 +42,7 @@ pub(super) fn lint(files: &[PathBuf], vars: &VarArgs) -> Ended {
             } else {
                 format!("{name}: ")
             };
-            diag::say(&plain(&format!("warning: {place}{warning}")));
+            stderr::say(&plain(&format!("warning: {place}{warning}")));
         }
     }
 
@@ -50,9 +50,9 @@ pub(super) fn lint(files: &[PathBuf], vars: &VarArgs) -> Ended {
         each.len(),
         each.iter().map(|(_, loaded)| loaded.plans.len()).sum(),
     );
-    let shown = show::write(&each.into_iter().map(line).collect::<String>());
+    let shown = stdout::write(&each.into_iter().map(line).collect::<String>());
     if files > 1 {
-        diag::say(&format!(
+        stderr::say(&format!(
             "{files} files, {}: no mistakes",
             count(cases, "case")
         ));

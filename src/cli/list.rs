@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{Ended, Output, show};
-use crate::runner::Plan;
+use super::{Ended, Output, stdout};
+use crate::plan::Plan;
 
 pub(super) fn list(plans: &[&Plan], output: Output) -> Ended {
     let rows = plans.iter().map(|plan| {
@@ -14,7 +14,7 @@ pub(super) fn list(plans: &[&Plan], output: Output) -> Ended {
             plan.all_tasks().count().to_string(),
         ]
     });
-    show::rows(
+    stdout::rows(
         output,
         ["CASE", "FILE", "CHOICE", "TASKS"],
         rows.collect(),

@@ -8,7 +8,7 @@ use anyhow::Context;
 use clap::Args;
 
 use super::args::VarArgs;
-use super::{Ended, Exit, Failure, diag, files, show};
+use super::{Ended, Exit, Failure, load_workflows, stderr, stdout};
 use crate::kinder::{self, Migration};
 
 /// Write a workflow of version 1, kinder's language, in version 2
@@ -23,17 +23,17 @@ pub(super) struct MigrateArgs {
 
 pub(super) fn migrate(args: &MigrateArgs) -> Ended {
     let file = args.file.display();
-    let request = files::request(&VarArgs::default());
+    let request = load_workflows::request(&VarArgs::default());
     let migration = kinder::migrate(&args.file, &request)
         .map_err(|problems| Failure(Exit::BadFile, problems.to_string()))?;
     let Some(Migration { text, notes }) = migration else {
-        diag::say(&format!(
+        stderr::say(&format!(
             "{file} is of version 2 already: there is nothing to migrate"
         ));
         return Ok(Exit::Passed);
     };
     for note in notes {
-        diag::say(&format!("note: {note}"));
+        stderr::say(&format!("note: {note}"));
     }
 
     let Some(output) = args
@@ -41,10 +41,10 @@ pub(super) fn migrate(args: &MigrateArgs) -> Ended {
         .as_ref()
         .filter(|output| output.as_os_str() != "-")
     else {
-        return show::verbatim(&text);
+        return stdout::verbatim(&text);
     };
     write_new_file(output, &text).map_err(|error| Exit::BadEnvironment.because(error))?;
-    diag::say(&format!(
+    stderr::say(&format!(
         "wrote {file} in version 2 to {}",
         output.display()
     ));

@@ -1,31 +1,30 @@
 //! The command line: parses arguments, one file per command, errors and exit codes.
 
 mod advise;
+mod arg_parsers;
 mod args;
 mod build;
-mod case;
+mod case_setup;
 mod commands;
-mod context;
 mod cp;
 mod create;
 mod delete;
-mod diag;
 mod dispatch;
 mod doctor;
 mod dry_run;
 mod exec;
 mod exit;
 mod export;
-mod files;
 mod fork;
 mod gc;
 mod get;
+mod help;
 mod images;
 mod kinder;
 mod kubeconfig;
 mod lint;
 mod list;
-mod manual;
+mod load_workflows;
 mod migrate;
 mod old_spellings;
 mod parse;
@@ -36,9 +35,10 @@ mod rounds;
 mod run;
 mod runs;
 mod schema;
-mod show;
+mod signals;
+mod stderr;
+mod stdout;
 mod terminal;
-mod value;
 mod version;
 mod watch;
 
@@ -47,6 +47,6 @@ pub use exit::Exit;
 pub use parse::parse;
 
 use args::Output;
-use context::{ATTACH, Signals, engine};
 use exit::{Ended, EnvironmentError, Failure, OutputError, UsageError};
 use kinder::InvokedAs;
+use signals::{ATTACH, Signals, engine};

@@ -15,8 +15,8 @@ use super::args::Output;
 use super::build::NodeImageArgs;
 use super::commands::{Build, Cli, Command, Get};
 use super::migrate::MigrateArgs;
-use super::{InvokedAs, manual, pflag, runs};
-use crate::engine::image::{Origin, Source};
+use super::{InvokedAs, help, pflag, runs};
+use crate::image::{Origin, Source};
 
 const MIGRATE: &str = "migrate";
 const COMPARE: &str = "compare";
@@ -58,7 +58,7 @@ fn add_old_spellings(grammar: clap::Command) -> clap::Command {
     let migrate = MigrateArgs::augment_args(clap::Command::new(MIGRATE)).hide(true);
 
     grammar
-        .subcommand(manual::short(migrate))
+        .subcommand(help::short(migrate))
         .mut_subcommand("report", add_compare)
         .mut_subcommand("watch", add_cluster_name)
         .mut_subcommand("advise", add_cluster_name)
@@ -154,7 +154,7 @@ fn add_version_flag(command: clap::Command) -> clap::Command {
 
 /// Parses by a grammar that has the old spellings.
 fn parse_old(words: &[OsString], called: InvokedAs) -> Result<Cli, clap::Error> {
-    let mut grammar = add_old_spellings(manual::command(called));
+    let mut grammar = add_old_spellings(help::command(called));
     // only at the end: `create cluster --version v1.36` must not succeed without creating anything
     if words
         .last()

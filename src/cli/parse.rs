@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use clap::FromArgMatches;
 
 use super::commands::Cli;
-use super::{InvokedAs, manual, old_spellings, pflag};
+use super::{InvokedAs, help, old_spellings, pflag};
 
 /// Parses a command line whose first word is the program's name, and runs nothing.
 ///
@@ -14,7 +14,7 @@ use super::{InvokedAs, manual, old_spellings, pflag};
 pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
     let called = InvokedAs::of(words.first().map(OsString::as_os_str).unwrap_or_default());
 
-    let current = pflag::matches(manual::command(called), words)
+    let current = pflag::matches(help::command(called), words)
         .and_then(|matches| Cli::from_arg_matches(&matches));
     old_spellings::fall_back(current, words, called)
 }

@@ -88,7 +88,7 @@ pub(super) fn go_bool(text: &str) -> Result<bool, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{InvokedAs, manual};
+    use super::super::{InvokedAs, help};
     use super::*;
 
     /// All arguments of a command and its subcommands.
@@ -103,8 +103,8 @@ mod tests {
     #[test]
     fn every_flag_of_every_verb_takes_a_value_too() {
         let (plain, lenient) = (
-            args(&manual::command(InvokedAs::Joinder)),
-            args(&lenient(manual::command(InvokedAs::Joinder))),
+            args(&help::command(InvokedAs::Joinder)),
+            args(&lenient(help::command(InvokedAs::Joinder))),
         );
         let mut flags = 0;
         for (plain, lenient) in plain.iter().zip(&lenient) {
@@ -133,7 +133,7 @@ mod tests {
     fn flags_may_stand_before_an_action() {
         let moved = |line: &str| {
             let words = line.split(' ').map(OsString::from).collect();
-            action_first(&manual::command(InvokedAs::Joinder), words)
+            action_first(&help::command(InvokedAs::Joinder), words)
                 .join(std::ffi::OsStr::new(" "))
                 .to_string_lossy()
                 .into_owned()

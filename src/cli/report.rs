@@ -2,8 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{Ended, EnvironmentError, Exit, diag, show};
-use crate::report::{compare, events, events_file, issue, merge, rebuild};
+use super::{Ended, EnvironmentError, Exit, stderr, stdout};
+use crate::ledger::merge;
+use crate::record::{events, events_file};
+use crate::report::{compare, issue, rebuild};
 use crate::runner::Replay;
 
 pub(super) fn report(
@@ -12,7 +14,7 @@ pub(super) fn report(
     rounds: &[PathBuf],
     other_dir: Option<&Path>,
 ) -> Ended {
-    let warn = |doubt: &String| diag::say(&format!("warning: {doubt}"));
+    let warn = |doubt: &String| stderr::say(&format!("warning: {doubt}"));
     let Some(dir) = dir else {
         let merged = merge(rounds)?;
         merged.doubts.iter().for_each(warn);
@@ -20,16 +22,16 @@ pub(super) fn report(
             let why = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
             return Err(EnvironmentError(why.into()).into());
         }
-        return show::document(&merged.table);
+        return stdout::document(&merged.table);
     };
     let dir = run_folder(dir)?;
     if as_issue {
         let (text, doubts) = issue(dir)?;
         doubts.iter().for_each(warn);
-        return show::document(&text);
+        return stdout::document(&text);
     }
     let rebuilt = rebuild(dir)?;
-    diag::say(rebuilt.summary.trim_matches('\n'));
+    stderr::say(rebuilt.summary.trim_matches('\n'));
     rebuilt.doubts.iter().for_each(warn);
     // the verdicts are derived again, because this version may judge better than the one that recorded the run
     let mut run = Replay::default();
@@ -40,11 +42,11 @@ pub(super) fn report(
     })?;
 
     let Some(other_dir) = other_dir else {
-        return show::write(&format!("{}\n", rebuilt.page.display()));
+        return stdout::write(&format!("{}\n", rebuilt.page.display()));
     };
     let compared = compare(dir, other_dir).map_err(|error| Exit::BadEnvironment.because(error))?;
     compared.doubts.iter().for_each(warn);
-    show::write(&format!("{}\n", compared.page.display()))
+    stdout::write(&format!("{}\n", compared.page.display()))
 }
 
 /// A run is named by its folder, or by the record in it.

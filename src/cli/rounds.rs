@@ -5,10 +5,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::args::{NodeArgs, RoundArgs};
-use super::{Exit, Failure, diag, files};
-use crate::report::{self, FailedCase, plain};
-use crate::runner::{Plan, Request};
+use super::{Exit, Failure, load_workflows, stderr};
+use crate::plan::{Plan, Request};
+use crate::record;
+use crate::record::FailedCase;
 use crate::sys::secret::{MASK, mask};
+use crate::text::plain;
 use crate::workflow::limits::SCHEDULED_CASES;
 use crate::workflow::{Choice, example};
 
@@ -91,10 +93,10 @@ pub(super) fn failed(
     request: &Request,
     nodes: &NodeArgs,
 ) -> Result<Vec<Seeded>, Failure> {
-    let (failed_cases, doubts) = report::failed_cases(dir)
+    let (failed_cases, doubts) = record::failed_cases(dir)
         .map_err(|e| Failure(Exit::BadFile, format!("error: --rerun-failed: {e}")))?;
     for doubt in doubts {
-        diag::say(&format!(
+        stderr::say(&format!(
             "warning: --rerun-failed {}: {doubt}",
             dir.display()
         ));
@@ -110,7 +112,7 @@ pub(super) fn failed(
         let what = format!(
             "that run used {lost}, this one does not, so that failures may not occur again. Its command was"
         );
-        diag::say(&format!("warning: {what}\n  {}", plain(command)));
+        stderr::say(&format!("warning: {what}\n  {}", plain(command)));
     }
 
     let mut cases = Vec::new();
@@ -204,7 +206,7 @@ fn planned(case: &FailedCase, dir: &Path, request: &Request) -> Result<Vec<Seede
         vars,
         ..request.clone()
     };
-    let each = files::load(&[case.file.clone().into()], &request)?;
+    let each = load_workflows::load(&[case.file.clone().into()], &request)?;
 
     let plans = each
         .into_iter()

@@ -10,20 +10,27 @@ use tokio::task::JoinSet;
 use super::args::{CountAs, OutputArgs, RoundArgs, RunArgs};
 use super::kinder::{InvokedAs, output};
 use super::rounds::{ScheduledCase, Seeded};
-use super::{Ended, Exit, Failure, Signals, case, diag, dry_run, files, list, rounds, show};
+use super::{
+    Ended, Exit, Failure, Signals, case_setup, dry_run, list, load_workflows, rounds, stderr,
+    stdout,
+};
 use crate::cluster::{self, Images};
 use crate::engine::Runtime;
 use crate::engine::label::Lifetime;
-use crate::event::{self, Bus, Event};
-use crate::report::{Artifacts, Reporter, Written, plain};
-use crate::runner::{Artifacts as Place, CaseResult, Language, Plan, Request};
+use crate::event;
+use crate::event::Event;
+use crate::plan::{Artifacts as Place, Language, Plan, Request};
+use crate::report::{Artifacts, Reporter, Written};
+use crate::runner::CaseResult;
+use crate::state::Bus;
 use crate::step::World;
 use crate::sys::clock::Stamp;
-use crate::sys::own::Cost;
 use crate::sys::secret::mask;
+use crate::sys::self_usage::Cost;
 use crate::sys::shell::{self, quoted};
 use crate::sys::wait::multiply_limits;
 use crate::sys::{env, random};
+use crate::text::plain;
 
 /// A link to the folder of the last run.
 const LATEST: &str = "_artifacts/latest";
@@ -59,7 +66,7 @@ fn request(args: &RunArgs, style: OutputStyle, run: &str) -> Request {
         name: args.nodes.name.clone(),
         cases: args.select.cases.clone(),
         artifacts,
-        ..files::request(&args.vars)
+        ..load_workflows::request(&args.vars)
     }
 }
 
@@ -81,7 +88,7 @@ pub(super) async fn run(mut args: RunArgs, style: OutputStyle) -> Ended {
     }
     if cases.is_empty() {
         // this is not an error, and nothing was tested
-        diag::say(&match (&args.rounds.rerun_failed, args.select.partition) {
+        stderr::say(&match (&args.rounds.rerun_failed, args.select.partition) {
             (Some(dir), _) => format!("no case of {} failed; nothing to run", dir.display()),
             (None, partition) => {
                 format!(
@@ -101,7 +108,7 @@ pub(super) async fn run(mut args: RunArgs, style: OutputStyle) -> Ended {
                 plain(&dry_run::describe(plan))
             }
         };
-        return show::write(&plans().map(describe).collect::<String>());
+        return stdout::write(&plans().map(describe).collect::<String>());
     }
     let turns = rounds::turns(&cases, &args.rounds)?;
     let signals = Signals::listen();
@@ -113,7 +120,7 @@ fn cases(args: &RunArgs, request: &Request) -> Result<Vec<Seeded>, Failure> {
     if let Some(dir) = &args.rounds.rerun_failed {
         return rounds::failed(dir, request, &args.nodes);
     }
-    let plans = files::plans(&args.files, request, &args.select)?;
+    let plans = load_workflows::plans(&args.files, request, &args.select)?;
     let seed = match args.rounds.seed {
         Some(seed) => seed,
         None => random::seed()?,
@@ -184,7 +191,7 @@ async fn execute(
         let folder = folder(at, turns.len(), turn);
         let mut world = None;
         if let Some((runtime, about)) = engine.as_ref().filter(|_| plan.language == Language::V2) {
-            match case::world(
+            match case_setup::world(
                 plan,
                 &args.nodes,
                 (run, turn.seed),
@@ -218,7 +225,7 @@ async fn execute(
             .as_ref()
             .map_or(&no_images, |(world, _)| &world.images);
         let place = (at + 1, turns.len());
-        events.publish(case::started(
+        events.publish(case_setup::started(
             turn,
             &args.vars.vars,
             (images, &args.nodes),
@@ -228,10 +235,10 @@ async fn execute(
         ));
         let result = match &mut world {
             Some((world, about)) => {
-                case::warn(world, about);
-                case::run(plan, world, signals, args.nodes.retain).await
+                case_setup::warn(world, about);
+                case_setup::run(plan, world, signals, args.nodes.retain).await
             }
-            None => crate::kinder::run_v1(plan, &events, &signals.stop).await,
+            None => crate::runner::run_v1(plan, &events, &signals.stop).await,
         };
         let CaseResult {
             failed,
@@ -285,7 +292,7 @@ async fn execute(
         .find_map(Result::err);
     for tally in console.join_all().await {
         // A reader that is gone does not change the result.
-        let _ = show::write(&plain(&tally.closing(took, incomplete.is_none())));
+        let _ = stdout::write(&plain(&tally.closing(took, incomplete.is_none())));
     }
     say_what_stays(
         &turns,
@@ -331,7 +338,7 @@ fn say_what_is_next() {
     let page = Path::new(LATEST).join("report.html");
     if page.exists() {
         let next = "`joinder get workflows` lists more examples, such as known bugs";
-        diag::say(&format!(
+        stderr::say(&format!(
             "\nIt worked. Open {} to see what happened when. Next: {next}.",
             page.display()
         ));
@@ -341,7 +348,7 @@ fn say_what_is_next() {
 /// Prints where the rounds are recorded, and how to use clusters that were kept.
 fn say_what_stays(turns: &[ScheduledCase], retain: bool, ledger: Option<&Path>) {
     if let Some(path) = ledger.map(|path| quoted(&path.display().to_string())) {
-        diag::say(&format!(
+        stderr::say(&format!(
             "rounds are appended to {path}; `joinder report --rounds {path}` shows them"
         ));
     }
@@ -353,7 +360,7 @@ fn say_what_stays(turns: &[ScheduledCase], retain: bool, ledger: Option<&Path>) 
         .map(|plan| plan.topology.name.as_str())
         .collect::<BTreeSet<_>>()
     {
-        diag::say(&format!(
+        stderr::say(&format!(
             "cluster kept because of --retain: joinder get nodes --name {name}; joinder delete cluster --name {name}"
         ));
     }
@@ -361,7 +368,7 @@ fn say_what_stays(turns: &[ScheduledCase], retain: bool, ledger: Option<&Path>) 
 
 /// Removes what crashed runs left behind.
 async fn sweep(runtime: &dyn Runtime, events: &Bus, signals: &Signals) {
-    match cluster::collect_garbage(runtime, case::REMOVAL, &signals.stop.hard).await {
+    match cluster::collect_garbage(runtime, case_setup::REMOVAL, &signals.stop.hard).await {
         Ok(report) => {
             if !report.removed.is_empty() {
                 events.note(format!(

@@ -8,8 +8,8 @@ use anyhow::Context;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{Ended, Output, diag, show};
-use crate::report::events_file;
+use super::{Ended, Output, stderr, stdout};
+use crate::record::events_file;
 use crate::sys::input;
 
 /// The cases of a run begin after its first event and perhaps some notes.
@@ -33,7 +33,7 @@ struct Kept {
 pub(super) fn runs(dir: &Path, output: Output) -> Ended {
     let kept = list(dir)?;
     if kept.is_empty() && matches!(output, Output::Name | Output::Table) {
-        diag::say(&format!("no runs in {}", dir.display()));
+        stderr::say(&format!("no runs in {}", dir.display()));
     }
     let or = |text: &Option<String>| text.clone().unwrap_or_else(|| "?".into());
     let row = |k: &Kept| {
@@ -46,7 +46,7 @@ pub(super) fn runs(dir: &Path, output: Output) -> Ended {
             .map_or(began.clone(), |(seconds, _)| format!("{seconds}Z"));
         [k.name.clone(), began, or(&k.workflow), exit]
     };
-    show::rows(
+    stdout::rows(
         output,
         ["NAME", "BEGAN", "WORKFLOW", "EXIT"],
         kept.iter().map(row).collect(),

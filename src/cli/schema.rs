@@ -4,12 +4,12 @@
 
 use anyhow::Context;
 
-use super::{Ended, Exit, show};
+use super::{Ended, Exit, stdout};
 use crate::sys::packed::packed;
 
 pub(super) fn schema() -> Ended {
     let schema = packed!("schema/workflow.v2.json")
         .text()
         .context("cannot unpack the schema from joinder");
-    show::verbatim(&schema.map_err(|error| Exit::Unexpected.because(error))?)
+    stdout::verbatim(&schema.map_err(|error| Exit::Unexpected.because(error))?)
 }

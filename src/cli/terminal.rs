@@ -13,10 +13,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
 use super::args::ExecArgs;
-use super::{OutputError, show};
+use super::{OutputError, stdout};
 use crate::agent::Pipe;
-use crate::engine::deadline::{SHORT, limited};
 use crate::engine::docker::DockerEngine;
+use crate::engine::timeouts::{SHORT, limited};
 use crate::engine::{Exec, Pieces, Runtime};
 use crate::sys::stop::Stop;
 
@@ -99,7 +99,9 @@ pub(super) async fn follow(
             () = stop.soft.cancelled() => anyhow::bail!("stopped, but the command in {name} continues"),
         };
         match piece.transpose()? {
-            Some((pipe, bytes)) => show::forward(pipe == Pipe::Err, &bytes).map_err(OutputError)?,
+            Some((pipe, bytes)) => {
+                stdout::forward(pipe == Pipe::Err, &bytes).map_err(OutputError)?
+            }
             None => break,
         }
     }

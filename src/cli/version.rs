@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{Ended, Output, engine, show};
+use super::{Ended, Output, engine, stdout};
 use crate::engine::Engine;
-use crate::engine::image::default_versions;
 use crate::event;
+use crate::image::default_versions;
 use crate::sys::wait::timeout;
 
 /// Printing versions should not wait long for an engine.
@@ -44,5 +44,5 @@ pub(super) async fn version(output: Option<Output>) -> Ended {
             .as_ref()
             .map_or_else(|| "not reached".to_owned(), Engine::describe)
     );
-    show::data(output, &format!("{number}\n"), &text, &data)
+    stdout::data(output, &format!("{number}\n"), &text, &data)
 }

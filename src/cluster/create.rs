@@ -9,20 +9,19 @@ use futures_util::future::OptionFuture;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-use super::alone;
 use super::load_balancer::LoadBalancer;
-use super::network;
 use super::pod_routes::pod_network;
 use super::pod_subnet::PodRanges;
 use super::running::{Cluster, CreateError, Secrets, etcd_tag};
-use super::skew;
 use super::topology::{Images, NodePlace, Topology};
+use super::{etcd_only, network, skew};
 use crate::agent::pki::Authority;
 use crate::cluster::node::{self, Node, NodeError, NodePlan, Overrides, Role, path};
 use crate::engine::api::Subnet;
 use crate::engine::label::{self, Labels, Lifetime};
 use crate::engine::{ContainerSpec, Fault, Runtime};
-use crate::event::{Bus, Event, Work};
+use crate::event::{Event, Work};
+use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 
@@ -112,7 +111,7 @@ pub async fn create(creation: &Creation<'_>) -> Result<Cluster, CreateError> {
     let authority = topology
         .etcd
         .as_ref()
-        .map(|_| alone::authority(&topology.name))
+        .map(|_| etcd_only::authority(&topology.name))
         .transpose()?;
     let pod_ranges = topology.pod_ranges(Some(subnet), &PodRanges::new())?;
     let maker = Maker {
@@ -248,7 +247,7 @@ impl Maker<'_> {
             overrides: overrides.clone(),
             files: self
                 .authority
-                .map(|authority| alone::files(authority, &place.name, address))
+                .map(|authority| etcd_only::files(authority, &place.name, address))
                 .transpose()?
                 .unwrap_or_default(),
         };

@@ -1,9 +1,8 @@
 //! Saves the logs of all nodes as files.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use std::{fs, io};
 
 use futures_util::future::join_all;
 

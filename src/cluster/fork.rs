@@ -18,8 +18,8 @@ use super::node::{Node, NodeError, Role, copy_from_container, path, saved_file};
 use super::{Cluster, Images, NodePlace, Topology, network};
 use crate::agent::AgentError;
 use crate::engine::api::Subnet;
-use crate::engine::image::find;
 use crate::engine::{Runtime, RuntimeError, label};
+use crate::image::lookup::local_images;
 use crate::sys::clock::Stamp;
 use crate::sys::file::open_regular;
 use crate::sys::input;
@@ -142,7 +142,7 @@ impl Saved {
             name: cluster.name.clone(),
             kubernetes: cluster.kubernetes.clone(),
             time: now(cluster).await?,
-            image: find::reference(&image).to_owned(),
+            image: local_images::reference(&image).to_owned(),
             image_id: image.id,
             network: Subnet::of(cluster.first().address).host(0),
             load_balancer: cluster.load_balancer.is_some(),
@@ -276,7 +276,7 @@ impl Saved {
         Ok((
             topology,
             Images {
-                node: find::reference(&image).to_owned(),
+                node: local_images::reference(&image).to_owned(),
                 ..Images::default()
             },
         ))

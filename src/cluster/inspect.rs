@@ -9,7 +9,8 @@ use super::node::{Node, Role, path};
 use super::running::Cluster;
 use crate::agent::{Call, CallResult, InspectOptions};
 use crate::event::inspection::{AdvertisedUrl, Neighbour};
-use crate::event::{Bus, Collected, Event, Inspection, NotCollected, Work};
+use crate::event::{Collected, Event, Inspection, NotCollected, Work};
+use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use thiserror::Error;
 
-use super::ask::status;
-use super::pick::means;
+use super::etcd_queries::status;
 use super::running::Cluster;
+use super::selector_match::means;
 use crate::cluster::node::Node;
 use crate::event::MemberStatus;
 use crate::workflow::{Pick, Selector};

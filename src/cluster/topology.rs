@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::pick::means;
 use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
+use super::selector_match::means;
 use crate::cluster::node::Role;
 use crate::engine::api::Subnet;
 use crate::event::UsedImage;

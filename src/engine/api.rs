@@ -319,7 +319,7 @@ pub enum Fault {
 #[derive(Debug, Error)]
 #[error("cannot {op} {target}: {said}{}", hint(*.fault))]
 pub struct RuntimeError {
-    /// The action, as a verb phrase: `create container`. Empty until [`super::deadline::limited`] has set it and the object.
+    /// The action, as a verb phrase: `create container`. Empty until [`super::timeouts::limited`] has set it and the object.
     pub op: &'static str,
     /// The object of the action.
     pub target: String,

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use bollard::Docker;
 use bollard::container::LogOutput;
 use bollard::errors::Error;
 use bollard::models::{
@@ -16,7 +15,7 @@ use bollard::models::{
     Mount, MountType, MountVolumeOptions, NetworkCreateRequest, NetworkingConfig, PortBinding,
     PortMap,
 };
-use bollard::query_parameters as query;
+use bollard::{Docker, query_parameters as query};
 use futures_util::{StreamExt, TryStreamExt};
 use nix::sys::statfs::{self, statfs};
 use tokio::fs::File;
@@ -36,7 +35,7 @@ mod pull;
 
 pub use endpoint::{Endpoint, Origin};
 
-/// bollard's timeout for requests, in seconds. [`super::deadline::Deadline`] has shorter timeouts for each call.
+/// bollard's timeout for requests, in seconds. [`super::timeouts::Deadline`] has shorter timeouts for each call.
 const REQUEST_LIMIT: u64 = 3600;
 /// The oldest API with cgroup namespaces (Docker 20.10).
 const MIN_API: (usize, usize) = (1, 41);
@@ -683,7 +682,7 @@ fn gone(result: Result<(), Error>) -> Result<()> {
     }
 }
 
-/// An error of the current call: [`super::deadline`] adds what it does with what.
+/// An error of the current call: [`super::timeouts`] adds what it does with what.
 fn failed(fault: Fault, said: String) -> RuntimeError {
     RuntimeError {
         op: "",

@@ -4,11 +4,10 @@
 
 pub mod api;
 pub mod archive;
-pub mod deadline;
 pub mod docker;
-pub mod image;
 pub mod label;
 pub mod ownership;
+pub mod timeouts;
 
 /// The fake engine of `tests/engine`, for the tests of this crate.
 #[cfg(test)]

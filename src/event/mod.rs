@@ -2,42 +2,34 @@
 //!
 //! All layers below publish events; all output is made from them. The bus is the only behaviour here.
 
-mod before;
-mod bus;
 mod call;
 mod evidence;
 mod fault;
 pub mod inspection;
+mod join_preconditions;
 mod node;
 mod notice;
-pub mod numbers;
 mod observation;
 mod secrets;
 mod span;
-mod state;
+mod types;
 pub mod upstream;
 mod verdict;
-mod what;
+pub mod write_ids;
 
-pub use before::{Before, Limits, Own};
-pub use bus::{Bus, Watcher};
 pub use call::{CallEnd, ClientCall, Kept, Op};
 pub use evidence::{Evidence, Readiness};
 pub use fault::{EtcdCall, FaultMoment};
 pub use inspection::{Collected, Inspection, NotCollected};
+pub use join_preconditions::{Before, Limits, Own};
 pub use node::{NodeChange, Role};
 pub use notice::{EtcdWord, Notice};
 pub use observation::{
     EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage, address_of, describe_members,
 };
 pub use span::SpanKind;
-pub use state::{
-    Activity, Calls, Case, CaseEnd, Client, ClusterState, Down, Fault, Faults, Held, History,
-    KeptCall, KubeadmRun, LeaderTerm, Life, Measure, NodeState, Noise, Passage, Probe, Register,
-    RegisterCall, Seen, Shown, Sight, Since, State, Step, Stretch, Task, TaskState,
-};
+pub use types::{CasePlan, Entry, Event, Moment, TaskPlan, UsedImage, Work};
 pub use verdict::{Judgement, Outcome, StepFailure, Verdict};
-pub use what::{CasePlan, Entry, Event, Moment, TaskPlan, UsedImage, Work};
 
 /// Version of the event stream's format, in its first event. Increased when readers have to change.
 pub const FORMAT: u32 = 4;

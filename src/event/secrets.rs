@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::what::{CasePlan, Entry, Event};
+use super::types::{CasePlan, Entry, Event};
 use crate::sys::secret::{self, MASK};
 
 impl Entry {

@@ -180,8 +180,9 @@ impl CallCount {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{ClusterState, Entry, Event};
-    use crate::expect::table::test;
+    use crate::event::{Entry, Event};
+    use crate::expect::registry::test;
+    use crate::state::ClusterState;
     use crate::sys::clock::Stamp;
 
     fn at(s: u64) -> Stamp {

@@ -4,7 +4,8 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::event::upstream::etcd::CONNECTED_FOR;
-use crate::event::{ClusterState, KubeadmRun, Life, Moment, SpanKind};
+use crate::event::{Moment, SpanKind};
+use crate::state::{ClusterState, KubeadmRun, Life};
 use crate::sys::clock::Stamp;
 
 /// kubeadm retries twice a second, so a node that waits this long for an occupied learner slot has been refused.

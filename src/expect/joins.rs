@@ -9,9 +9,10 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde::de::{self, Deserializer, MapAccess, Visitor};
 
-use super::joined::{ends, failed, left};
+use super::join_results::{ends, failed, left};
 use super::{Ask, Check, Expectation, FailedPart, Failure, SETTLE, Seen, StepKind, oracle};
-use crate::event::{Evidence, Judgement, KubeadmRun, Verdict};
+use crate::event::{Evidence, Judgement, Verdict};
+use crate::state::KubeadmRun;
 use crate::step::World;
 use crate::workflow::{Pick, Residue};
 
@@ -349,8 +350,9 @@ impl JsonSchema for Joins {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{ClusterState, Entry, Event, Member, MemberId};
-    use crate::expect::table::test;
+    use crate::event::{Entry, Event, Member, MemberId};
+    use crate::expect::registry::test;
+    use crate::state::ClusterState;
     use crate::sys::clock::Stamp;
 
     fn at(s: u64) -> Stamp {

@@ -7,7 +7,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Ask, Check, Expectation, Over, SETTLE, Seen};
-use crate::event::{Judgement, Life, MemberId, Verdict};
+use crate::event::{Judgement, MemberId, Verdict};
+use crate::state::Life;
 use crate::sys::clock::Stamp;
 use crate::workflow::{Compare, When};
 
@@ -142,8 +143,9 @@ impl Expectation for Leader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{ClusterState, EtcdSample, Member, MemberStatus};
-    use crate::expect::table::test;
+    use crate::event::{EtcdSample, Member, MemberStatus};
+    use crate::expect::registry::test;
+    use crate::state::ClusterState;
 
     fn at(s: u64) -> Stamp {
         Stamp {

@@ -357,8 +357,9 @@ async fn search_nodes(ask: &Ask<'_>, component: &str, text: &str) -> Matches {
 mod tests {
     use super::*;
     use crate::cluster::Topology;
-    use crate::event::{ClusterState, Entry, Event};
+    use crate::event::{Entry, Event};
     use crate::expect::Window;
+    use crate::state::ClusterState;
     use crate::sys::clock::Stamp;
     use crate::workflow::ClusterSpec;
 

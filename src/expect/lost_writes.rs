@@ -5,8 +5,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::register::{Writes, Wrong};
-use super::{Ask, Check, Expectation, Seen, kept};
-use crate::event::{CallEnd, Judgement, Verdict, numbers};
+use super::{Ask, Check, Expectation, Seen, final_read};
+use crate::event::{CallEnd, Judgement, Verdict, write_ids};
 use crate::workflow::When;
 
 /// Maximum number of lost writes to list and to show as evidence.
@@ -48,7 +48,7 @@ impl Expectation for LostWrites {
     }
 
     async fn gather(&self, ask: &Ask<'_>) {
-        kept::read(ask).await;
+        final_read::read(ask).await;
     }
 
     /// Compares what was read with everything that was written in the run.
@@ -63,7 +63,7 @@ impl Expectation for LostWrites {
             }]
         };
         let nobody = Err("nothing was read".to_owned());
-        let kept = match kept::of(seen).unwrap_or(&nobody) {
+        let kept = match final_read::of(seen).unwrap_or(&nobody) {
             Ok(kept) => kept,
             Err(why) => {
                 return judgement(
@@ -94,7 +94,7 @@ impl Expectation for LostWrites {
         for (key, register) in &history.registers {
             let Some(read) = kept.registers.iter().find(|read| read.key == *key) else {
                 // the keys that are written through the API server are not read from etcd
-                unread.extend(numbers::is_register(key).then(|| key.clone()));
+                unread.extend(write_ids::is_register(key).then(|| key.clone()));
                 continue;
             };
             all += 1;
@@ -154,8 +154,9 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::event::{ClientCall, ClusterState, Entry, Event, Evidence, Kept, Op, Work};
-    use crate::expect::table::test;
+    use crate::event::{ClientCall, Entry, Event, Evidence, Kept, Op, Work};
+    use crate::expect::registry::test;
+    use crate::state::ClusterState;
     use crate::sys::clock::Stamp;
 
     fn at(ms: u64) -> Stamp {

@@ -2,18 +2,18 @@
 //!
 //! `invariant/` contains what must always hold.
 
-mod ask;
 mod calls;
 mod check;
 mod failure;
-mod invariant;
+mod final_read;
+mod gather_context;
 mod join_output;
-mod joined;
+mod join_results;
 mod joins;
-mod kept;
-mod known;
+mod judge_context;
+mod known_bad;
 mod leader;
-mod linear;
+mod linearizability;
 mod logs;
 mod lost_writes;
 mod members;
@@ -25,30 +25,28 @@ mod progress;
 mod promotion;
 mod quorum;
 mod register;
+mod registry;
 mod resources;
-mod seen;
 mod stale_reads;
-mod table;
 mod time;
 mod unmeasured;
 mod write_gap;
 
-pub(crate) use ask::Ask;
 pub(crate) use check::{Check, StepKind};
 pub use failure::{Assessment, FailedPart, Failure};
-pub use invariant::{About, CaseSetup, Invariance, Invariant, InvariantVerdict, Invariants};
-pub use joined::{Residues, advice};
+pub(crate) use gather_context::Ask;
+pub use join_results::{Residues, advice};
 pub use joins::Joins;
-pub use known::{Affected, Build, Builds, FailedTask, KnownBad};
-pub(crate) use known::{BESIDES_KNOWN_BUG, KNOWN_BAD};
+pub use judge_context::{Over, Seen, Window};
+pub use known_bad::{Affected, Build, Builds, FailedTask, KnownBad};
+pub(crate) use known_bad::{BESIDES_KNOWN_BUG, KNOWN_BAD};
 pub use members::Members;
 pub use nodes::NodesReady;
-pub use seen::{Over, Seen, Window};
 
-use ask::{READY, SETTLE};
-use table::Expectation;
+use gather_context::{READY, SETTLE};
+use registry::Expectation;
 
-table::expectations! {
+registry::expectations! {
     "members" members::Members,
     "promotion" promotion::Promotion,
     "nodes" nodes::NodesReady,

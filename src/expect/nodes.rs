@@ -117,8 +117,8 @@ impl Expectation for NodesReady {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::ClusterState;
-    use crate::expect::table::test;
+    use crate::expect::registry::test;
+    use crate::state::ClusterState;
 
     #[test]
     fn counts_exactly_and_does_not_pass_what_was_not_seen() {

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::event::{ClusterState, Noise, Verdict};
+use crate::event::Verdict;
+use crate::state::{ClusterState, Noise};
 use crate::workflow::{Compare, Span};
 
 /// Judges a time between `least` and `most`; `--patience` extends the upper bound. If the machine was `busy`, a time within the bounds still passes, and one below them still

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use super::joined::{ends, left};
+use super::join_results::{ends, left};
 use super::{Check, Seen, StepKind};
 use crate::cluster::select;
-use crate::event::{Evidence, Judgement, KubeadmRun, Limits, Verdict};
+use crate::event::{Evidence, Judgement, Limits, Verdict};
 use crate::fault::{Cause, Fault};
 use crate::kubeadm::predict::{Prediction, predict};
-use crate::kubeadm::situation;
+use crate::kubeadm::probe;
+use crate::state::KubeadmRun;
 use crate::step::{Join, Order, World};
 use crate::sys::clock::human;
 use crate::sys::wait::extended;
@@ -141,7 +142,7 @@ async fn predicted(join: &Join, world: &World) -> Result<Prediction, String> {
         tls_bootstrap: extended(settings.tls_bootstrap.unwrap_or(usual.tls_bootstrap)),
         discovery: extended(settings.discovery.unwrap_or(usual.discovery)),
     };
-    situation::predict(
+    probe::predict(
         &running,
         &absent,
         observer,
@@ -308,9 +309,10 @@ fn one(prediction: &Prediction, ends: &[&KubeadmRun], noise: bool) -> (Verdict, 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Before, ClusterState, Member, Own};
+    use crate::event::{Before, Member, Own};
     use crate::expect::joins::Joins;
-    use crate::expect::table::test;
+    use crate::expect::registry::test;
+    use crate::state::ClusterState;
     use crate::sys::clock::Stamp;
     use crate::workflow::Residue;
 

@@ -9,7 +9,8 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::{Ask, Check, Expectation, SETTLE, Seen};
-use crate::event::{Judgement, Moment, Sight, Step, Verdict};
+use crate::event::{Judgement, Moment, Verdict};
+use crate::state::{Sight, Step};
 use crate::sys::clock::human;
 use crate::workflow::{Pick, as_text};
 
@@ -221,8 +222,9 @@ fn unsure(step: Step) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{ClusterState, Life, MemberId};
-    use crate::expect::table::test;
+    use crate::event::MemberId;
+    use crate::expect::registry::test;
+    use crate::state::{ClusterState, Life};
     use crate::sys::clock::Stamp;
 
     fn at(ms: u64) -> Stamp {

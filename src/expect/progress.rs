@@ -142,8 +142,9 @@ async fn run(ask: &Ask<'_>, scripts: &[&str], name: &str) -> Result<(), String> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{ClusterState, EtcdMetrics};
-    use crate::expect::table::test;
+    use crate::event::EtcdMetrics;
+    use crate::expect::registry::test;
+    use crate::state::ClusterState;
 
     #[test]
     fn a_deployment_is_available_in_time_too_late_or_not_at_all() {

@@ -3,9 +3,10 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::joined::ends;
+use super::join_results::ends;
 use super::{Check, Expectation, Seen, StepKind, noise};
-use crate::event::{ClusterState, Judgement, Life, Moment, Noise, Verdict};
+use crate::event::{Judgement, Moment, Verdict};
+use crate::state::{ClusterState, Life, Noise};
 use crate::sys::clock::{Stamp, human};
 use crate::workflow::{Compare, Span, When};
 
@@ -220,7 +221,7 @@ mod tests {
 
     use super::*;
     use crate::event::{EtcdSample, Member, MemberId};
-    use crate::expect::table::test;
+    use crate::expect::registry::test;
 
     fn at(ms: u64) -> Stamp {
         Stamp {

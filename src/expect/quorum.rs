@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::event::upstream::etcd::quorum;
-use crate::event::{ClusterState, Life, MemberId, Moment, Sight};
+use crate::event::{MemberId, Moment};
+use crate::state::{ClusterState, Life, Sight};
 use crate::sys::clock::Stamp;
 
 /// Margin around the promotion: both voters must be connected before they can serve.

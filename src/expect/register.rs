@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::event::{History, Op, Register, RegisterCall};
+use crate::event::Op;
+use crate::state::{History, Register, RegisterCall};
 use crate::sys::clock::Stamp;
 
 /// A register's writes, prepared for queries.

@@ -13,7 +13,8 @@ use serde::de::{self, Deserializer};
 
 use super::unmeasured::{Coverage, Unmeasured};
 use super::{Ask, Check, Expectation, Over, Seen};
-use crate::event::{Judgement, Measure, Verdict};
+use crate::event::{Judgement, Verdict};
+use crate::state::Measure;
 use crate::workflow::{Comparable, Compare, Percent, Size, Span, When};
 
 /// How long to wait until each node has been measured in a short task.
@@ -496,10 +497,9 @@ impl<T: Unit> Bounded for Amount<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{
-        ClusterState, EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage,
-    };
-    use crate::expect::table::test;
+    use crate::event::{EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage};
+    use crate::expect::registry::test;
+    use crate::state::ClusterState;
     use crate::sys::clock::Stamp;
 
     fn at(s: u64) -> Stamp {

@@ -6,10 +6,11 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::linear::{Call, Search, State, explains, search};
+use super::linearizability::{Call, Search, State, explains, search};
 use super::register::{Writes, Wrong};
-use super::{Ask, Check, Expectation, Over, Seen, kept};
-use crate::event::{History, Judgement, Op, Register, RegisterCall, Verdict, numbers};
+use super::{Ask, Check, Expectation, Over, Seen, final_read};
+use crate::event::{Judgement, Op, Verdict, write_ids};
+use crate::state::{History, Register, RegisterCall};
 use crate::sys::clock::Stamp;
 use crate::workflow::When;
 
@@ -59,14 +60,14 @@ impl Expectation for StaleReads {
     }
 
     async fn gather(&self, ask: &Ask<'_>) {
-        kept::read(ask).await;
+        final_read::read(ask).await;
     }
 
     /// Judges the reads of the covered time, and all calls to each test key (register).
     fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
         let (from, to) = seen.window.over(self.over);
         // the last read of each register counts too
-        let reads = kept::of(seen)
+        let reads = final_read::of(seen)
             .into_iter()
             .flatten()
             .flat_map(|kept| &kept.registers);
@@ -110,7 +111,7 @@ impl Expectation for StaleReads {
         if reads == 0 {
             doubts.push("there were no reads in this time".to_owned());
         }
-        if let Some(Err(why)) = kept::of(seen) {
+        if let Some(Err(why)) = final_read::of(seen) {
             doubts.push(format!("the last read of the registers failed: {why}"));
         }
         let verdict = Verdict::of(bad.len() > self.max, doubts.is_empty());
@@ -147,7 +148,7 @@ fn backwards(history: &History, (from, to): (Stamp, Stamp), bad: &mut Bad) {
         let own = history
             .registers
             .iter()
-            .filter(|(key, _)| numbers::is_register(key) == etcds);
+            .filter(|(key, _)| write_ids::is_register(key) == etcds);
         own.flat_map(|(key, register)| register.calls.iter().map(move |call| (key, call)))
             .collect()
     });
@@ -288,8 +289,9 @@ fn orders(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{CallEnd, ClientCall, ClusterState};
-    use crate::expect::table::test;
+    use crate::event::{CallEnd, ClientCall};
+    use crate::expect::registry::test;
+    use crate::state::ClusterState;
 
     fn at(ms: u64) -> Stamp {
         Stamp {

@@ -8,9 +8,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::join_output::{MissingLine, find_missing_line};
-use super::joined::{ends, explained, total};
+use super::join_results::{ends, explained, total};
 use super::{Ask, Check, Expectation, READY, Seen, StepKind, noise};
-use crate::event::{ClusterState, Judgement, Noise, SpanKind, Verdict};
+use crate::event::{Judgement, SpanKind, Verdict};
+use crate::state::{ClusterState, Noise};
 use crate::workflow::{Compare, Span, When};
 
 /// How long the task, its joins and their parts take.
@@ -199,9 +200,10 @@ fn judgement(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Entry, EtcdMetrics, Event, Stretch};
+    use crate::event::{Entry, EtcdMetrics, Event};
     use crate::expect::Window;
-    use crate::expect::table::test;
+    use crate::expect::registry::test;
+    use crate::state::Stretch;
     use crate::sys::clock::Stamp;
 
     fn at(s: u64) -> Stamp {

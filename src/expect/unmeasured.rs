@@ -5,7 +5,8 @@ use std::fmt;
 use std::time::Duration;
 
 use crate::event::upstream::etcd::metric;
-use crate::event::{ClusterState, EtcdMetrics, Life, Measure, MemberId, Moment, NodeState};
+use crate::event::{EtcdMetrics, MemberId, Moment};
+use crate::state::{ClusterState, Life, Measure, NodeState};
 use crate::sys::clock::Stamp;
 
 /// What has run for this long has been measured: that happens once a second.

@@ -12,7 +12,8 @@ use serde::Deserialize;
 
 use super::quorum::{downtimes, overlaps, second_votes};
 use super::{Check, Expectation, Over, Seen, noise};
-use crate::event::{ClusterState, Judgement, Probe, Sight, Verdict};
+use crate::event::{Judgement, Verdict};
+use crate::state::{ClusterState, Probe, Sight};
 use crate::sys::clock::{Stamp, human};
 use crate::workflow::{Compare, Span, When};
 
@@ -489,7 +490,7 @@ mod tests {
         CallEnd, ClientCall, Entry, EtcdSample, Event, FaultMoment, Member, MemberId, NodeChange,
         Op,
     };
-    use crate::expect::table::test;
+    use crate::expect::registry::test;
 
     fn at(ms: u64) -> Stamp {
         Stamp {

@@ -11,14 +11,15 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::context::names;
-use super::live::{Live, Waiting};
+use super::lifecycle::{Live, Waiting};
 use super::proxies::{Proxies, Proxy};
 use super::trigger::Watch;
 use super::{ArmError, Cause, Fault, FaultContext, Until};
 use crate::agent::{Act, AgentError, Disturb, Side};
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, member_list};
-use crate::event::{Bus, FaultMoment, Judgement, Verdict};
+use crate::event::{FaultMoment, Judgement, Verdict};
+use crate::state::Bus;
 use crate::sys::wait::timeout;
 use crate::workflow::Selector;
 

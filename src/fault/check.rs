@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use super::keys::Trigger;
+use super::spec::Trigger;
 use super::{Cause, Component, EtcdCall, Fault, Until};
 use crate::cluster::node::Role;
 use crate::cluster::{Empty, Topology, look_up};

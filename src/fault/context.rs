@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use crate::agent::AgentError;
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, SelectError, select};
-use crate::event::Bus;
+use crate::state::Bus;
 use crate::sys::lock;
 use crate::workflow::Selector;
 

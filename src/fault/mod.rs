@@ -11,25 +11,25 @@ mod armed;
 mod check;
 mod context;
 mod guard;
-mod keys;
 mod kind;
-mod live;
+mod lifecycle;
 mod processes;
 mod proxies;
+mod registry;
 mod scripts;
-mod table;
+mod spec;
 mod trigger;
 
 // used by the files in `kind/`
 use check::{Place, Target};
 use context::FaultContext;
 use guard::{COMMAND, Down, Guard, Refused, all, any_proof};
-use keys::Until;
 use processes::{Component, Effect, Processes, ended};
+use registry::{Kind, calls};
 use scripts::Scripts;
-use table::{Kind, calls};
+use spec::Until;
 
 pub use armed::{Armed, Faults};
 pub(crate) use check::{FaultPoints, check, check_standing};
 pub use context::ArmError;
-pub use keys::{Cause, EtcdCall, Fault};
+pub use spec::{Cause, EtcdCall, Fault};

@@ -10,7 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::agent::{AgentError, Call, CallResult, Disturb, Replies};
 use crate::cluster::node::Node;
-use crate::event::{Bus, Event};
+use crate::event::Event;
+use crate::state::Bus;
 use crate::sys::lock;
 use crate::sys::wait::timeout;
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::keys::{Cause, Observed};
-use crate::event::{ClusterState, Event, MemberId, Moment};
+use super::spec::{Cause, Observed};
+use crate::event::{Event, MemberId, Moment};
+use crate::state::ClusterState;
 
 /// Counts the events that a fault waits for.
 #[derive(Debug)]
@@ -116,7 +117,8 @@ impl Watch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Bus, EtcdSample, Member, MemberStatus};
+    use crate::event::{EtcdSample, Member, MemberStatus};
+    use crate::state::Bus;
     use crate::sys::clock::Stamp;
 
     #[test]

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 use super::overrides::{ALLOCATE_NODE_CIDRS, KubeadmOverrides};
-use super::policy::Policy;
+use super::version_rules::Policy;
 use crate::cluster::node::path;
 use crate::cluster::{PodSubnet, Secrets, Settings};
 use crate::event::Limits;

@@ -5,9 +5,9 @@ pub mod discovery;
 pub mod networking;
 pub mod overrides;
 pub mod phases;
-pub mod policy;
 pub mod predict;
+pub mod probe;
 mod run;
-pub mod situation;
+pub mod version_rules;
 
 pub use run::{Kubeadm, KubeadmError};

@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use serde_json::{Map, Value, json};
 
-use super::policy::{Policy, check_key_algorithm};
+use super::version_rules::{Policy, check_key_algorithm};
 use crate::cluster::node::path;
 
 /// How the certificates of the first control plane get to the others.

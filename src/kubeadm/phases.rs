@@ -1,6 +1,6 @@
 //! The commands that make up `kubeadm init` and `kubeadm join`: one, or one for each phase.
 
-use super::policy::Policy;
+use super::version_rules::Policy;
 
 /// A kubeadm command and its additional flags.
 pub type Run = (&'static str, &'static [&'static str]);

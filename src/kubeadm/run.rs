@@ -5,8 +5,9 @@ use tokio::time::Instant;
 
 use crate::agent::{Output, Pipe};
 use crate::cluster::node::{Node, NodeError, path};
+use crate::event::Event;
 use crate::event::upstream::kubeadm;
-use crate::event::{Bus, Event};
+use crate::state::Bus;
 use crate::sys::redact::Redactor;
 use crate::sys::stop::Stop;
 

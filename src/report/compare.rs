@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
-use super::page::{self, COMPARISON, CaseState};
-use super::rebuild::{RebuildError, events};
-use crate::event::State;
+use super::html;
+use super::html::{COMPARISON, CaseState};
+use crate::record::read::{RebuildError, events};
+use crate::state::State;
 use crate::sys::file::write_atomic;
 
 /// The result of comparing two runs.
@@ -55,7 +56,7 @@ pub fn compare(dir: &Path, other_dir: &Path) -> Result<Compared, CompareError> {
 
         let path = dir.join(&state.case.folder).join(COMPARISON);
         let written =
-            page::compare(state, other).and_then(|page| write_atomic(&path, &page, 0o644));
+            html::compare(state, other).and_then(|page| write_atomic(&path, &page, 0o644));
         written.map_err(|error| CompareError::Write(path.clone(), error))?;
         first_page.get_or_insert(path);
     }
@@ -100,8 +101,8 @@ impl Run {
 mod tests {
     use std::fs;
 
-    use super::super::script::Script;
     use super::*;
+    use crate::state::fixture::Script;
 
     fn record(script: &Script) -> tempfile::TempDir {
         let dir = tempfile::tempdir().expect("a folder");

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
 use std::path::Path;
 
-use super::markdown::{code_block, code_cell, markdown};
-use super::rebuild::{RebuildError, events};
-use super::tone::unless_empty;
-use crate::event::{Case, CaseEnd, Entry, Event, FaultMoment, INVARIANTS, Moment, State, Verdict};
+use crate::event::{Entry, Event, FaultMoment, INVARIANTS, Moment, Verdict};
+use crate::record::read::{RebuildError, events};
+use crate::state::{Case, CaseEnd, State};
 use crate::sys::clock::{Stamp, human};
 use crate::sys::shell;
+use crate::text::markdown::{code_block, code_cell, markdown};
+use crate::text::style::unless_empty;
 
 /// How many of kubeadm's last lines are shown.
 const LINES: usize = 20;
@@ -271,7 +272,7 @@ fn describe_versions(run: &State, case: &Case) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::script::Script;
+    use crate::state::fixture::Script;
 
     fn issue_of(events: &[Entry]) -> Result<(String, Vec<String>), RebuildError> {
         let dir = tempfile::tempdir().expect("a folder");

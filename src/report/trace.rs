@@ -4,7 +4,8 @@ use std::io;
 
 use serde_json::{Value, json};
 
-use crate::event::{Case, ClusterState, KeptCall, Measure, Moment, NodeState, Op, State, Work};
+use crate::event::{Moment, Op, Work};
+use crate::state::{Case, ClusterState, KeptCall, Measure, NodeState, State};
 use crate::sys::clock::Stamp;
 
 /// The file's name.
@@ -103,7 +104,7 @@ impl Trace {
                 let args = json!({"verdict": j.verdict, "wanted": j.wanted, "saw": j.saw, "events": j.evidence});
                 self.instant(
                     on,
-                    &format!("{}: {}", super::tone::verdict(j.verdict).1, j.name),
+                    &format!("{}: {}", crate::text::style::verdict(j.verdict).1, j.name),
                     to.unwrap_or(self.last),
                     &args,
                 );
@@ -276,8 +277,8 @@ fn word(measure: Measure) -> &'static str {
 pub(super) mod tests {
     use std::collections::BTreeSet;
 
-    use super::super::script::{Script, run_of};
     use super::*;
+    use crate::state::fixture::{Script, run_of};
 
     fn trace(script: &Script) -> Value {
         let state = run_of(script);
@@ -286,7 +287,7 @@ pub(super) mod tests {
     }
 
     /// Checks the rules of Chrome's trace format ("Trace Event Format"), because Perfetto silently drops invalid events.
-    pub(in super::super) fn assert_valid(bytes: &[u8]) {
+    pub(in crate::report) fn assert_valid(bytes: &[u8]) {
         let trace: Value = serde_json::from_slice(bytes).expect("JSON");
         let events = trace["traceEvents"].as_array().expect("a list of events");
         let (mut processes, mut threads) = (BTreeSet::new(), BTreeSet::new());

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::{CaseFacts, TaskFacts};
-use super::{Plan, Task};
 use crate::event::{Judgement, Outcome, Verdict};
-use crate::expect::{
-    Affected, Assessment, FailedPart, FailedTask, Failure, Invariant, InvariantVerdict, KnownBad,
-};
+use crate::expect::{Affected, Assessment, FailedPart, FailedTask, Failure, KnownBad};
+use crate::invariant::{Invariant, InvariantVerdict};
+use crate::plan::{Plan, Task};
 
 /// The result of a case.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,7 +1,8 @@
 //! Everything that the result of a case depends on. A live run collects it as it goes, and a replay from the events.
 
 use crate::event::{Judgement, Outcome, StepFailure};
-use crate::expect::{Assessment, Build, Builds, InvariantVerdict};
+use crate::expect::{Assessment, Build, Builds};
+use crate::invariant::InvariantVerdict;
 
 /// What has happened in a case so far.
 #[derive(Clone, Debug, Default)]

@@ -1,9 +1,9 @@
 //! Runs a step with its faults: they are armed before it and healed after it, even if it fails, is stopped or times out.
 
 use super::facts::StepEnd;
-use super::{Step, Task};
 use crate::event::{Event, FaultMoment, Judgement, Outcome};
 use crate::fault::{Armed, Cause, Fault, Faults};
+use crate::plan::{Step, Task};
 use crate::step::{Join, StepError, World};
 use crate::sys::stop::Stop;
 

@@ -4,10 +4,11 @@ use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 
-use super::Plan;
 use super::facts::CaseFacts;
-use crate::event::{Bus, Entry, Event, INVARIANTS, State};
-use crate::expect::{Invariance, InvariantVerdict};
+use crate::event::{Entry, Event, INVARIANTS};
+use crate::invariant::{Invariance, InvariantVerdict};
+use crate::plan::Plan;
+use crate::state::{Bus, State};
 use crate::sys::lock;
 use crate::sys::stop::Stop;
 

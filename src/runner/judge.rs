@@ -1,8 +1,8 @@
 //! Judges a task by its expectations.
 
-use super::Task;
 use crate::event::{Event, Evidence};
 use crate::expect::{Ask, Assessment};
+use crate::plan::Task;
 use crate::step::World;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;

@@ -5,11 +5,11 @@ use std::path::Path;
 
 use super::decision::{CaseResult, decide};
 use super::facts::{CaseFacts, OwnPrograms, StepEnd, TaskFacts};
-use super::{Plan, Request, plans_of_text};
-use crate::event::{
-    ClusterState, Entry, Event, Evidence, Judgement, Outcome, State, StepFailure, Verdict,
-};
-use crate::expect::{Assessment, Expectations, FailedPart, Invariance, KNOWN_BAD, Seen, Window};
+use crate::event::{Entry, Event, Evidence, Judgement, Outcome, StepFailure, Verdict};
+use crate::expect::{Assessment, Expectations, FailedPart, KNOWN_BAD, Seen, Window};
+use crate::invariant::Invariance;
+use crate::plan::{Plan, Request, plans_of_text};
+use crate::state::{ClusterState, State};
 
 /// A recorded run, as far as its events were read.
 #[derive(Default)]

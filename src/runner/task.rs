@@ -9,10 +9,11 @@ use tokio_util::sync::CancellationToken;
 
 use super::decision::{TaskFailure, decide_task};
 use super::facts::{CaseFacts, OwnPrograms, StepEnd, TaskFacts};
+use super::faults;
 use super::judge::{judge, prepare};
-use super::{Group, Step, Task, faults};
 use crate::event::{Event, Evidence, Judgement, Outcome};
 use crate::expect::{Assessment, KnownBad, advice};
+use crate::plan::{Group, Step, Task};
 use crate::step::{self, StepError, TaskContext, World};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::{Needs, Result, RunStep, Shape, StepError, TaskContext, World};
 use crate::kubeadm::predict::{Advice, Answer};
-use crate::kubeadm::situation;
+use crate::kubeadm::probe;
 use crate::sys::wait::{Attempt, Patience, WaitError, wait};
 use crate::sys::words;
 use crate::workflow::{Findings, Path, Span};
@@ -85,7 +85,7 @@ impl RunStep for Advise {
             format!("advice that is {}", self.expected()),
             &patience,
             || async {
-                let advice = situation::advice(&cluster.nodes, &cluster.absent, observer).await;
+                let advice = probe::advice(&cluster.nodes, &cluster.absent, observer).await;
                 if self.is_met_by(&advice) {
                     Attempt::Done(advice)
                 } else {

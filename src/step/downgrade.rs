@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::etcdctl::etcdctl;
 use super::member::{again, end, replace, via};
-use super::shape::etcd_version;
+use super::planned_cluster::etcd_version;
 use super::upgrade::set_etcd;
 use super::{Ending, Needs, Result, RunStep, Shape, StepError, TaskContext, World, members};
 use crate::cluster::node::{Node, NodeError, Role};

@@ -1,24 +1,25 @@
 //! The steps of a workflow, one file each. To add one, write a file with a type that implements [`RunStep`], and add it to the table here.
 
 mod advise;
-mod api;
 mod backup;
 mod capi;
 mod certs;
 mod cmd;
+mod context;
 mod copy;
 mod create;
 mod delete;
-mod documents;
 mod downgrade;
-mod each;
 mod error;
 mod etcdctl;
 mod exec;
 mod export;
+mod for_nodes;
 mod init;
 mod join;
+mod kubeadm_config;
 mod member;
+mod planned_cluster;
 mod repair;
 mod replace;
 mod reset;
@@ -26,10 +27,9 @@ mod residue;
 mod restart;
 mod restore;
 mod scale;
-mod shape;
+mod step_trait;
 mod upgrade;
 mod wait;
-mod world;
 
 /// All steps: the key in workflows, and the type. The reference page uses this order. `$with` is a macro that is called with the list.
 macro_rules! all_steps {
@@ -63,23 +63,24 @@ macro_rules! all_steps {
 pub(crate) use all_steps;
 
 pub use advise::Advise;
-pub(crate) use api::{RunStep, TaskContext};
 pub use backup::Backup;
 pub use capi::Capi;
 pub use certs::Certs;
 pub use cmd::Cmd;
+pub use context::World;
 pub use copy::{Copy, Location};
 pub use create::{Create, create};
 pub use delete::{Delete, delete};
-use documents::upgrade_documents;
-pub use documents::{documents, init_documents, kubeadm};
 pub use downgrade::Downgrade;
 pub use error::{Result, StepError};
 pub use exec::{Command, Exec, OutputWanted};
 pub use export::Export;
 pub use init::Init;
 pub use join::{Join, Order, Provision};
+use kubeadm_config::upgrade_documents;
+pub use kubeadm_config::{documents, init_documents, kubeadm};
 pub use member::{Ending, Member, members};
+pub(crate) use planned_cluster::{Needs, Shape};
 pub use repair::Repair;
 pub use replace::Replace;
 pub use reset::Reset;
@@ -87,10 +88,9 @@ pub use residue::left_by;
 pub use restart::{Part, Restart};
 pub use restore::Restore;
 pub use scale::Scale;
-pub(crate) use shape::{Needs, Shape};
+pub(crate) use step_trait::{RunStep, TaskContext};
 pub use upgrade::{Upgrade, Upgrading};
 pub use wait::{State, Wait, WaitFor};
-pub use world::World;
 
-use each::each;
-use world::Commands;
+use context::Commands;
+use for_nodes::each;

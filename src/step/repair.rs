@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::member::asked;
+use super::member::retry;
 use super::residue::own;
 use super::{Needs, Result, RunStep, Shape, StepError, TaskContext, World, each, left_by, reset};
 use crate::agent::MemberChange;
@@ -136,9 +136,9 @@ pub(super) async fn one(
         return Ok(());
     }
     let refused = |why: String| StepError::Failed(format!("cannot repair {}: {why}", node.name));
-    let via = asked::via(cluster, None, Some(node)).await?;
+    let via = retry::via(cluster, None, Some(node)).await?;
     let address = node.address.to_string();
-    let members = asked::members(&via).await.map_err(refused)?;
+    let members = retry::members(&via).await.map_err(refused)?;
     let found = left_by(&members, &node.name, &address);
     if found == Residue::Voter
         && let Some(why) = takes_quorum(cluster, &members, node).await
@@ -166,7 +166,7 @@ pub(super) async fn one(
         }
     };
     // the reset may have removed it
-    let behind = asked::members(&via).await.map_err(refused)?;
+    let behind = retry::members(&via).await.map_err(refused)?;
     let taken = |member: &Member| {
         format!(
             "removed its {} {} from etcd via {}",
@@ -212,8 +212,8 @@ async fn takes_quorum(cluster: &Cluster, members: &[Member], node: &Node) -> Opt
 
 /// Removes learners of nodes that no longer exist.
 async fn nobodys(world: &World, cluster: &Cluster, stop: &Stop) -> Result<usize> {
-    let via = asked::via(cluster, None, None).await?;
-    let members = asked::members(&via)
+    let via = retry::via(cluster, None, None).await?;
+    let members = retry::members(&via)
         .await
         .map_err(|why| StepError::Failed(format!("cannot repair etcd: {why}")))?;
     let known = |member: &Member| {
@@ -245,7 +245,7 @@ async fn nobodys(world: &World, cluster: &Cluster, stop: &Stop) -> Result<usize>
 async fn remove(via: &Node, member: &Member, whose: &str, stop: &Stop) -> Result<()> {
     let what = format!("remove {whose} via {}", via.name);
     let change = MemberChange::Remove { id: member.id };
-    asked::change(
+    retry::change(
         via,
         &what,
         &change,

@@ -5,9 +5,8 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::join;
 use super::reset::take_out;
-use super::{Join, Needs, Order, Result, RunStep, Shape, StepError, TaskContext, World};
+use super::{Join, Needs, Order, Result, RunStep, Shape, StepError, TaskContext, World, join};
 use crate::cluster::node::{Node, NodeError, Role};
 use crate::cluster::{NodePlace, Topology, remove_node};
 use crate::fault::FaultPoints;

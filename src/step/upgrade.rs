@@ -8,17 +8,17 @@ use schemars::JsonSchema;
 use semver::Version;
 use serde::Deserialize;
 
-use super::shape::{etcd_version, minor};
+use super::planned_cluster::{etcd_version, minor};
 use super::{
     Needs, Result, RunStep, Shape, StepError, TaskContext, World, each, kubeadm, upgrade_documents,
 };
 use crate::cluster::node::{Node, NodeError, Role, path};
 use crate::cluster::{Cluster, Empty, FIRST, Topology, look_up, select, short, status};
-use crate::engine::image::version::VersionRequest;
-use crate::engine::image::{Origin, What, get_artifacts};
 use crate::engine::{Archive, Tar};
 use crate::fault::FaultPoints;
-use crate::kubeadm::policy::Policy;
+use crate::image::version::VersionRequest;
+use crate::image::{Origin, What, get_artifacts};
+use crate::kubeadm::version_rules::Policy;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, Patience, wait};
 use crate::workflow::{Findings, Path, Selector};

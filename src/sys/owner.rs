@@ -1,8 +1,7 @@
 //! The process that created something, and whether that process has certainly ended.
 
-use std::fmt;
-use std::fs;
 use std::str::FromStr;
+use std::{fmt, fs};
 
 use nix::errno::Errno;
 use nix::sys::signal::kill;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use joinder::cluster::Saved;
 use joinder::event::Entry;
-use joinder::report::LedgerEntry;
+use joinder::ledger::LedgerEntry;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

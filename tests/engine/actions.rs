@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use joinder::engine::Runtime;
 use joinder::engine::label::Labels;
-use joinder::event::{Bus, Event};
+use joinder::event::Event;
 use joinder::kinder::action::{Action, ActionError, Options, act};
 use joinder::kubeadm::overrides::{CopyCerts, DiscoveryMode, KubeadmOverrides};
+use joinder::state::Bus;
 use joinder::step::Order;
 use joinder::sys::stop::Stop;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use crate::support::engine::{Way, When};
 use joinder::engine::Fault;
 use joinder::event::{Event, Moment, Outcome};
+use joinder::plan::Plan;
 use joinder::runner::CaseResult;
-use joinder::runner::Plan;
 use joinder::sys::stop::Stop;
 use tokio::time::Instant;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use joinder::engine::api::{Result, Subnet, only_file};
-use joinder::engine::deadline::Deadline;
 use joinder::engine::label::Labels;
+use joinder::engine::timeouts::Deadline;
 use joinder::engine::{Archive, ContainerSpec, Fault, NetworkSpec, Runtime};
 use tokio::time::sleep;
 

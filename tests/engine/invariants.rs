@@ -4,9 +4,9 @@ use crate::support::engine::{Way, When};
 use joinder::cli::Exit;
 use joinder::engine::Fault;
 use joinder::event::{Event, INVARIANTS, Judgement, Outcome, Verdict};
-use joinder::expect::Invariant;
+use joinder::invariant::Invariant;
+use joinder::plan::Plan;
 use joinder::runner::CaseResult;
-use joinder::runner::Plan;
 use joinder::sys::stop::Stop;
 
 use crate::support::{Ran, Rig, Script, plan, workflow};

@@ -6,11 +6,12 @@ use std::io::Read;
 use flate2::read::GzDecoder;
 use joinder::agent::Call;
 use joinder::engine::Fault;
-use joinder::event::{Entry, Event, Evidence, Judgement, NotCollected, Notice, State, Verdict};
-use joinder::expect::{
-    CaseSetup, Expectations, Invariance, Invariant, InvariantVerdict, Invariants, Seen, Window,
-};
-use joinder::runner::{CaseResult, Workflow};
+use joinder::event::{Entry, Event, Evidence, Judgement, NotCollected, Notice, Verdict};
+use joinder::expect::{Expectations, Seen, Window};
+use joinder::invariant::{CaseSetup, Invariance, Invariant, InvariantVerdict, Invariants};
+use joinder::plan::Workflow;
+use joinder::runner::CaseResult;
+use joinder::state::State;
 use joinder::sys::stop::Stop;
 use serde_json::{Value, json};
 

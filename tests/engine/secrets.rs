@@ -1,7 +1,8 @@
 //! Masking changes no verdict, live or in a replay.
 
 use joinder::event::{CasePlan, Entry, Event, Verdict};
-use joinder::runner::{Plan, Replay};
+use joinder::plan::Plan;
+use joinder::runner::Replay;
 use joinder::sys::clock::Stamp;
 use joinder::sys::stop::Stop;
 use serde_json::json;

@@ -6,8 +6,8 @@ use crate::support::engine::{Way, When as Which};
 use joinder::engine::Fault;
 use joinder::event::{Event, Outcome};
 use joinder::expect::{Expectations, Members};
+use joinder::plan::{Group, Step, Task};
 use joinder::runner::CaseResult;
-use joinder::runner::{Group, Step, Task};
 use joinder::step::{
     Cmd, Command, Copy, Ending, Exec, Export, Join, Location, OutputWanted, Part, Restart, State,
     Wait, WaitFor,

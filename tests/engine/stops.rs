@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::support::engine::{Way, When};
 use joinder::event::{Event, Evidence, Outcome, Verdict};
-use joinder::runner::Plan;
+use joinder::plan::Plan;
 use joinder::sys::stop::Stop;
 
 use crate::support::{Ran, Rig, Script, plan, workflow};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use joinder::event::inspection::{Content, File, Patch, PatchKind};
 use joinder::event::{Inspection, Judgement, NotCollected, Verdict};
-use joinder::expect::{Invariant, Invariants};
+use joinder::invariant::{Invariant, Invariants};
 use serde_json::json;
 
 use crate::inspections::{

@@ -11,9 +11,10 @@ use std::time::Duration;
 
 use joinder::event::{
     CallEnd, ClientCall, Entry, EtcdCall, EtcdSample, Event, MemberId, Moment, Notice, Op, Outcome,
-    State, Verdict, Work,
+    Verdict, Work,
 };
-use joinder::expect::{About, CaseSetup, Invariance, Invariant, Invariants};
+use joinder::invariant::{About, CaseSetup, Invariance, Invariant, Invariants};
+use joinder::state::State;
 use joinder::sys::clock::Stamp;
 
 const FIRST: &str = "joinder-control-plane-1";

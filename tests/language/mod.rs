@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use joinder::runner::Workflow;
+use joinder::plan::Workflow;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use joinder::cluster::node::{NodeError, Overrides, check_agent_starts};
-use joinder::engine::image::find;
 use joinder::engine::label::{self, Lifetime};
+use joinder::image::lookup::local_images;
 use tokio_util::sync::CancellationToken;
 
 use crate::{binary, block_on, engine, left, run, text};
@@ -101,13 +101,13 @@ fn a_program_that_needs_a_newer_glibc_than_the_image_has_is_refused() {
     let [usual, newer] = ["GLIBC_2.34", "GLIBC_9.99"].map(|version| {
         block_on(async {
             let engine = engine().await;
-            let images = find::node_images(&engine).await.expect("listed");
+            let images = local_images::node_images(&engine).await.expect("listed");
             let labels = label::common(cluster, cluster, Lifetime::Process);
             let program = program_for_glibc(version, dir.path());
 
             check_agent_starts(
                 &engine,
-                find::reference(&images[0]),
+                local_images::reference(&images[0]),
                 &program,
                 labels,
                 &CancellationToken::new(),

@@ -20,9 +20,8 @@ mod variant;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use joinder::engine::Runtime;
 use joinder::engine::docker::DockerEngine;
-use joinder::engine::label;
+use joinder::engine::{Runtime, label};
 
 /// The program under test: a release build where `JOINDER_BIN` names one, since it is what is copied into nodes; else cargo's own.
 fn binary() -> PathBuf {

@@ -6,16 +6,16 @@ use std::process::{Command, Stdio};
 
 use crate::{binary, block_on, engine};
 use joinder::engine::docker::DockerEngine;
-use joinder::engine::image::default_versions::KUBERNETES;
-use joinder::engine::image::find;
 use joinder::engine::{ContainerSpec, Runtime, label};
+use joinder::image::default_versions::KUBERNETES;
+use joinder::image::lookup::local_images;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use sha2::{Digest, Sha256};
 
 /// A node image to take an upgrade out of, of another version than the default one where there is one, and its version.
 async fn source(engine: &DockerEngine) -> (String, String) {
-    let all = find::node_images(engine).await.expect("listed");
+    let all = local_images::node_images(engine).await.expect("listed");
     let version = |image: &joinder::engine::Image| {
         image
             .labels
@@ -28,7 +28,7 @@ async fn source(engine: &DockerEngine) -> (String, String) {
         .find(|image| version(image) != KUBERNETES)
         .or(all.first())
         .expect("a node image");
-    (find::reference(image).to_owned(), version(image))
+    (local_images::reference(image).to_owned(), version(image))
 }
 
 /// What builds have left in the engine.
@@ -152,7 +152,7 @@ fn a_variant_has_its_upgrade_at_kinders_paths_and_all_else_of_its_base() {
             KUBERNETES,
             "what runs is the base's"
         );
-        let all = find::node_images(&engine).await.expect("listed");
+        let all = local_images::node_images(&engine).await.expect("listed");
         assert!(
             !all.iter().any(|known| known.id == image.id),
             "no variant is chosen by its version"

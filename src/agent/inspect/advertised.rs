@@ -18,7 +18,7 @@ use tokio_rustls::TlsConnector;
 use super::connect::{connect, in_time};
 use super::{InspectError, files, retry};
 use crate::agent::etcd::EtcdAccess;
-use crate::agent::{kube, tls};
+use crate::agent::{http_client, tls};
 use crate::event::inspection::{
     AdvertisedUrl, Content, File, MANIFESTS, Neighbour, SHARED_KEYS, Service,
 };
@@ -121,7 +121,7 @@ pub(in crate::agent) async fn reach(
 fn client_config(service: Service, etcd: &EtcdAccess) -> Result<Arc<ClientConfig>, InspectError> {
     let read = |path: &str| fs::read(path).map_err(InspectError::reading(path));
     let config = match service {
-        Service::ApiServer => kube::admin_tls(),
+        Service::ApiServer => http_client::admin_tls(),
         Service::Etcd => {
             let certificate = etcd
                 .cert

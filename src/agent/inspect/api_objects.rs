@@ -6,7 +6,8 @@ use std::net::Ipv4Addr;
 use serde_json::{Value, json};
 
 use super::InspectError;
-use crate::agent::kube::{self, ADMIN_CONF};
+use crate::agent::http_client;
+use crate::agent::http_client::ADMIN_CONF;
 use crate::event::inspection::NodeObject;
 use crate::sys::clock::Stamp;
 
@@ -67,7 +68,7 @@ impl ApiServer {
     }
 
     async fn request(&self, path: &str, apply: Option<String>) -> Result<Value, InspectError> {
-        let answer = kube::ask(ADMIN_CONF, Some(&self.url), path, apply).await;
+        let answer = http_client::ask(ADMIN_CONF, Some(&self.url), path, apply).await;
         let (status, body) = answer.map_err(|unanswered| InspectError::NoAnswer(unanswered.why))?;
         let object = serde_json::from_str::<Value>(&body);
         if (200..300).contains(&status) {

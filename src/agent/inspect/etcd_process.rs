@@ -14,8 +14,8 @@ use tokio_rustls::TlsConnector;
 
 use super::InspectError;
 use super::connect::{connect, in_time};
-use crate::agent::proc::Proc;
-use crate::agent::{PROBE_SOURCE, kube, tls};
+use crate::agent::procfs_reader::Proc;
+use crate::agent::{PROBE_SOURCE, http_client, tls};
 use crate::event::inspection::{Listener, StoredFile};
 
 /// etcd serves this to clients and to peers, but not on its port for metrics, which needs no certificate.
@@ -164,7 +164,7 @@ async fn is_served(
     target: SocketAddr,
 ) -> bool {
     matches!(
-        kube::exchange(stream, &target.to_string(), CLIENT_AND_PEER_PATH, None).await,
+        http_client::exchange(stream, &target.to_string(), CLIENT_AND_PEER_PATH, None).await,
         Ok((200, _))
     )
 }

@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::super::kube::{self, ADMIN_CONF, Unanswered};
-use super::plan::Ended;
+use super::config::Ended;
+use crate::agent::http_client;
+use crate::agent::http_client::{ADMIN_CONF, Unanswered};
 
 /// The path of `ConfigMap`s.
 const NAMESPACE: &str = "/api/v1/namespaces/kube-system/configmaps/";
@@ -30,7 +31,7 @@ impl Api {
             "data": {"number": value.to_string()},
         });
         let path = format!("{}?fieldManager=joinder&force=true", self.path);
-        match kube::ask(ADMIN_CONF, None, &path, Some(body.to_string())).await {
+        match http_client::ask(ADMIN_CONF, None, &path, Some(body.to_string())).await {
             Ok((200 | 201, body)) => Ended::ok(None, number(&body).1),
             // a 4xx was refused before anything was done; a 5xx may come after the write
             Ok((status @ 400..500, body)) => Ended::failed(answer(status, &body)),
@@ -41,7 +42,7 @@ impl Api {
     }
 
     pub(super) async fn get(&self) -> Ended {
-        match kube::ask(ADMIN_CONF, None, &self.path, None).await {
+        match http_client::ask(ADMIN_CONF, None, &self.path, None).await {
             Ok((200, body)) => {
                 let (value, revision) = number(&body);
                 Ended::ok(value, revision)

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 
+use super::config::Ended;
 use super::etcd::Etcd;
-use super::plan::Ended;
 use crate::agent::etcd::EtcdAccess;
-use crate::event::numbers::{REGISTERS, register};
+use crate::event::write_ids::{REGISTERS, register};
 use crate::event::{ClientCall, Kept, Op};
 use crate::sys::clock::Stamp;
 
@@ -21,7 +21,7 @@ const TRIES: u32 = 5;
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Writes this many bytes below `prefix`, in values of at most 1 MiB.
-pub(in super::super) async fn preload(
+pub(in crate::agent) async fn preload(
     access: &EtcdAccess,
     prefix: &str,
     bytes: u64,
@@ -51,7 +51,7 @@ pub(in super::super) async fn preload(
 }
 
 /// Reads everything that the writers have written.
-pub(in super::super) async fn kept(
+pub(in crate::agent) async fn kept(
     access: &EtcdAccess,
     prefix: &str,
     node: &str,

@@ -5,9 +5,9 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use super::plan::Ended;
+use super::config::Ended;
 use crate::agent::etcd::{Client, Credentials, EtcdAccess};
-use crate::event::numbers::{read, stored};
+use crate::event::write_ids::{read, stored};
 use crate::sys::wait::timeout;
 
 /// Timeout of one call.

@@ -13,9 +13,9 @@ use h2::{Error, Reason, RecvStream};
 use http::{HeaderMap, HeaderValue, Request, Response, response};
 use tokio::time::sleep;
 
-use super::super::protocol::CallResult;
 use super::body::{Whole, give, pump, whole};
-use super::script::{Act, Entry, Script, Side};
+use super::fault_rules::{Act, Entry, Script, Side};
+use crate::agent::protocol::CallResult;
 use crate::event::EtcdCall;
 use crate::sys::clock::Stamp;
 use crate::sys::wait::timeout;

@@ -7,8 +7,8 @@ use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
 use tokio::time::sleep;
 
 use super::call::Tell;
-use super::link::link;
-use super::script::{Act, Disturb, Script, Side};
+use super::connection::link;
+use super::fault_rules::{Act, Disturb, Script, Side};
 use crate::sys::wait::timeout;
 
 const CLIENT_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

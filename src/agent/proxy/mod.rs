@@ -5,20 +5,20 @@
 
 mod body;
 mod call;
+mod certificates;
+mod connection;
+mod fault_rules;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
-mod link;
-mod rules;
-mod script;
+mod redirect;
 mod serve;
-mod trust;
 
 #[cfg(test)]
 mod tests;
 
 pub(super) use body::whole;
 pub(super) use call::status;
-pub(super) use rules::MARK as BYPASS_MARK;
-pub(super) use script::Script;
-pub use script::{Act, Disturb, Side};
+pub(super) use fault_rules::Script;
+pub use fault_rules::{Act, Disturb, Side};
+pub(super) use redirect::MARK as BYPASS_MARK;
 pub(super) use serve::serve;

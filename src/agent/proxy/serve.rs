@@ -13,12 +13,12 @@ use tokio::task::JoinSet;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_util::sync::CancellationToken;
 
-use super::super::protocol::CallResult;
 use super::call::Tell;
-use super::link::link;
-use super::rules;
-use super::script::Script;
-use super::trust::Trust;
+use super::certificates::Trust;
+use super::connection::link;
+use super::fault_rules::Script;
+use super::redirect;
+use crate::agent::protocol::CallResult;
 use crate::sys::wait::timeout;
 
 /// Timeout for connecting to etcd and for the TLS handshakes. kubeadm gives up earlier.
@@ -36,14 +36,14 @@ pub(in crate::agent) async fn serve(
         .await
         .map_err(told)?;
     let port = listener.local_addr().map_err(told)?.port();
-    rules::lead_to(port).await?;
+    redirect::lead_to(port).await?;
     publish(CallResult::Proxying { port });
     let ended = tokio::select! {
         () = stop.cancelled() => Ok(()),
         Err(e) = accept(&listener, Arc::new(Trust::of(&pki.join("etcd"))), &script, &publish) => Err(format!("cannot accept: {e}")),
     };
     // first remove the rule, so that new connections go to etcd itself; open ones end with their tasks
-    let removed = rules::remove().await;
+    let removed = redirect::remove().await;
     script.clear();
     ended.and(removed)
 }
@@ -99,7 +99,7 @@ async fn carry(
 
 async fn dial(address: SocketAddrV4) -> std::io::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
-    SockRef::from(&socket).set_mark(rules::MARK)?;
+    SockRef::from(&socket).set_mark(redirect::MARK)?;
     let stream = socket.connect(address.into()).await?;
     stream.set_nodelay(true)?;
     Ok(stream)

@@ -19,14 +19,14 @@ use tokio::time::Instant;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_util::sync::CancellationToken;
 
-use super::super::protocol::CallResult;
 use super::body::{give, whole};
 use super::call::Tell;
-use super::link::link;
-use super::script::{Act, Disturb, Script, Side};
+use super::certificates::Trust;
+use super::connection::link;
+use super::fault_rules::{Act, Disturb, Script, Side};
 use super::serve::join;
-use super::trust::Trust;
 use crate::agent::pki::{Authority, Leaf, Usage};
+use crate::agent::protocol::CallResult;
 use crate::event::EtcdCall;
 use crate::sys::wait::timeout;
 

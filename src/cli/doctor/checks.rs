@@ -5,9 +5,9 @@ use serde::Serialize;
 use crate::cluster;
 use crate::cluster::node::{CAPABILITIES, STATIC_INSTALL_COMMAND};
 use crate::engine::docker::Endpoint;
-use crate::engine::image::arch;
-use crate::engine::image::find::{NodeImage, reference};
 use crate::engine::{Engine, label};
+use crate::image::arch;
+use crate::image::lookup::local_images::{NodeImage, reference};
 
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;

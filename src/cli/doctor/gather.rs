@@ -7,12 +7,13 @@ use nix::unistd::{Uid, geteuid};
 use procfs::process::{FDTarget, Process};
 
 use super::checks::Facts;
-use crate::cli::context::reach;
+use crate::cli::signals::reach;
 use crate::cluster;
 use crate::engine::docker::Endpoint;
-use crate::engine::image::find::{self, NodeImage};
-use crate::engine::image::{ImageError, Published};
 use crate::engine::{Engine, Runtime};
+use crate::image::lookup::local_images;
+use crate::image::lookup::local_images::NodeImage;
+use crate::image::{ImageError, Published};
 use crate::sys::env;
 
 /// Go programs such as kubectl read both spellings.
@@ -207,7 +208,7 @@ fn inotify_instances_of(user: Uid) -> u64 {
 }
 
 async fn default_node_image(runtime: &dyn Runtime) -> Result<NodeImage, ImageError> {
-    find::default_node_image(runtime, &Published::load()?).await
+    local_images::default_node_image(runtime, &Published::load()?).await
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
 //! `joinder doctor`: gathers facts, checks them, and prints the result.
 
 mod checks;
+mod command;
 mod gather;
 mod preflight;
-mod verb;
 
+pub(super) use command::doctor;
 pub(super) use preflight::{inotify_warning, preflight};
-pub(super) use verb::doctor;

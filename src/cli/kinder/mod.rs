@@ -1,12 +1,12 @@
 //! Only for users of kinder: its name, exit codes and output, `do`, `test`, and image variants.
 
 pub(super) mod action;
-mod called;
 pub(super) mod e2e;
+mod invocation;
 pub(super) mod output;
 pub(super) mod test;
 pub(super) mod variant;
 
-pub(super) use called::{
+pub(super) use invocation::{
     DEFAULT_NAME, InvokedAs, NO_HOME, kubeconfig_file, kubeconfig_path, version,
 };

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 
-use crate::cli::{diag, show};
+use crate::cli::{stderr, stdout};
 use crate::event::{Entry, Event, Outcome};
+use crate::plan::Plan;
 use crate::report::KinderLines;
-use crate::runner::Plan;
 
 /// Prints kinder's lines on standard output until the bus closes. On a terminal, joinder's own view is shown instead.
 pub(crate) async fn console(mut events: mpsc::UnboundedReceiver<Entry>) -> Tally {
@@ -20,7 +20,7 @@ pub(crate) async fn console(mut events: mpsc::UnboundedReceiver<Entry>) -> Tally
         let text = lines.apply(&event);
         if shown && !text.is_empty() {
             // A reader that is gone does not change the result.
-            let _ = show::write(&text);
+            let _ = stdout::write(&text);
         }
     }
     tally
@@ -29,7 +29,7 @@ pub(crate) async fn console(mut events: mpsc::UnboundedReceiver<Entry>) -> Tally
 /// The output of `--dry-run` when called as kinder.
 pub(crate) fn dry_run(plan: &Plan) -> String {
     for warning in &plan.topology.warnings {
-        diag::say(&format!("warning: {warning}"));
+        stderr::say(&format!("warning: {warning}"));
     }
     plan.outline().iter().map(KinderLines::begin).collect()
 }

@@ -2,7 +2,7 @@
 
 use crate::cli::args::{RunArgs, WorkflowArgs};
 use crate::cli::run::{self, OutputStyle};
-use crate::cli::{Ended, Exit, diag};
+use crate::cli::{Ended, Exit, stderr};
 
 pub(crate) async fn workflow(args: WorkflowArgs) -> Ended {
     // kinder would stop without cleanup and without JUnit files, which is of no use
@@ -21,5 +21,5 @@ pub(crate) async fn workflow(args: WorkflowArgs) -> Ended {
         verbose: args.verbose,
         ..RunArgs::default()
     };
-    Ok(diag::exit(run::run(run, OutputStyle::Kinder).await).as_kinder())
+    Ok(stderr::exit(run::run(run, OutputStyle::Kinder).await).as_kinder())
 }

@@ -6,10 +6,10 @@ use semver::Version;
 use serde_json::{Value, json};
 
 use crate::cli::args::VarArgs;
-use crate::cli::{Ended, Failure, Output, files, show};
+use crate::cli::{Ended, Failure, Output, load_workflows, stdout};
 use crate::cluster::Topology;
-use crate::report::Test;
-use crate::runner::Step;
+use crate::plan::Step;
+use crate::qualify::Test;
 
 /// The examples that run, the most valuable first.
 const TESTS: [&str; 30] = [
@@ -50,9 +50,9 @@ const UPGRADE: &str = "lifecycle/upgrade";
 /// All cases of all examples. `versions`: the new and the old one.
 pub(super) fn tests(versions: Option<(&Version, &Version)>) -> Result<Vec<Test>, Failure> {
     let mut all = Vec::new();
-    for (path, loaded) in files::load(
+    for (path, loaded) in load_workflows::load(
         &TESTS.map(PathBuf::from),
-        &files::request(&VarArgs::default()),
+        &load_workflows::request(&VarArgs::default()),
     )? {
         let workflow = path.display().to_string();
         let is_upgrade = workflow == UPGRADE;
@@ -95,9 +95,9 @@ pub(super) fn tests(versions: Option<(&Version, &Version)>) -> Result<Vec<Test>,
 
 /// The cluster with the most Kubernetes nodes of all tests.
 pub(super) fn largest_cluster() -> Result<Option<Topology>, Failure> {
-    let workflows = files::load(
+    let workflows = load_workflows::load(
         &TESTS.map(PathBuf::from),
-        &files::request(&VarArgs::default()),
+        &load_workflows::request(&VarArgs::default()),
     )?;
     let topologies = workflows
         .into_iter()
@@ -124,13 +124,13 @@ pub(super) fn list(tests: &[Test], output: Output) -> Ended {
         .iter()
         .map(|test| json!({"workflow": test.workflow, "case": test.case, "summary": test.summary}))
         .collect();
-    show::rows(output, ["TEST", "SUMMARY"], rows, &data)
+    stdout::rows(output, ["TEST", "SUMMARY"], rows, &data)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::value::pair;
+    use crate::cli::arg_parsers::pair;
 
     #[test]
     fn each_upgrade_goes_to_the_version_and_the_image_that_are_tested() {
@@ -144,8 +144,11 @@ mod tests {
                 .filter(|two| two[0] == "--var")
                 .map(|two| pair(&two[1]).expect("a pair"))
                 .collect();
-            let loaded = files::load(&[test.workflow.into()], &files::request(&VarArgs { vars }))
-                .expect("valid");
+            let loaded = load_workflows::load(
+                &[test.workflow.into()],
+                &load_workflows::request(&VarArgs { vars }),
+            )
+            .expect("valid");
 
             for task in &loaded[0].1.plans[0].tasks {
                 if let Step::Upgrade(upgrade) = &task.step {

@@ -8,12 +8,12 @@ use anyhow::Context;
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 
 use crate::event::UsedImage;
-use crate::report::{Comparison, Finding, Test};
+use crate::qualify::{Comparison, Finding, Test};
 use crate::sys::file::write_atomic;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, FOREVER, Patience, wait};
 
-use crate::cli::diag;
+use crate::cli::stderr;
 
 const LOCK_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -69,7 +69,7 @@ impl Folder {
                 "waiting for another `joinder qualify` in {}, or for its last test",
                 dir.display()
             );
-            diag::say(&what);
+            stderr::say(&what);
             let patience = Patience {
                 limit: FOREVER,
                 every: LOCK_INTERVAL,

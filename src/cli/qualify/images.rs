@@ -3,11 +3,11 @@
 use anyhow::bail;
 
 use crate::cli::images::describe_node_image;
-use crate::cli::{UsageError, diag};
-use crate::engine::image::ImageProvider;
-use crate::engine::image::find::reference;
+use crate::cli::{UsageError, stderr};
 use crate::event::UsedImage;
-use crate::report::{Candidate, Comparison, Side};
+use crate::image::ImageProvider;
+use crate::image::lookup::local_images::reference;
+use crate::qualify::{Candidate, Comparison, Side};
 
 /// The images with which the tests run.
 pub(super) struct ImagePair {
@@ -63,7 +63,7 @@ async fn provide(
     let image = match (name, recorded_etcd) {
         (Some(name), _) => provider.named(name).await?,
         (None, Some(etcd)) => {
-            diag::say(&format!(
+            stderr::say(&format!(
                 "{version} continues with etcd {etcd}, as in the ledger"
             ));
             provider.node_image(Some(version), Some(etcd)).await?

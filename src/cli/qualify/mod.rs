@@ -1,9 +1,9 @@
 //! `joinder qualify`: runs the examples with two versions of Kubernetes, and writes a page with what differs.
 
 mod catalog;
+mod command;
 mod folder;
 mod images;
 mod rounds;
-mod verb;
 
-pub(super) use verb::{QualifyArgs, qualify};
+pub(super) use command::{QualifyArgs, qualify};

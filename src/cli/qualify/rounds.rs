@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use super::folder::Folder;
 use super::images::ImagePair;
-use crate::cli::diag;
-use crate::report::{Comparison, Side};
+use crate::cli::stderr;
+use crate::qualify::{Comparison, Side};
 use crate::sys::clock::human;
 use crate::sys::process::{self, Program};
 use crate::sys::stop::Stop;
@@ -43,7 +43,7 @@ impl RoundRunner<'_> {
                 comparison.candidate(side).label(),
                 comparison.test(index).name(),
             );
-            diag::say(&format!("{:>7}  {label}  {name}", human(began.elapsed())));
+            stderr::say(&format!("{:>7}  {label}  {name}", human(began.elapsed())));
 
             if !self.run_round(comparison, index, side).await? {
                 without_result.push((index, side));
@@ -105,7 +105,7 @@ impl RoundRunner<'_> {
         self.folder.write_page(comparison)?;
         let has_result = comparison.count(comparison.test(index), side) >= round;
         if !has_result && !self.stop.soft.is_cancelled() {
-            diag::say(&format!(
+            stderr::say(&format!(
                 "warning: this test gave no result ({}): see {}",
                 ran.end,
                 log.display()

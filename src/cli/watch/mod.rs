@@ -1,6 +1,6 @@
 //! `joinder watch`: a running cluster, live.
 
-mod board;
-mod verb;
+mod command;
+mod snapshot;
 
-pub(super) use verb::watch;
+pub(super) use command::watch;

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::clock::{ClockMismatch, check_clock};
 use super::files::{self, NodeFile, Overrides};
 use super::linking::LinkingError;
-use super::{PodNetwork, flags, path};
+use super::{PodNetwork, path, permissions};
 use crate::agent::{self, Agent, AgentError, Call, CallResult, EtcdAccess, Output};
 use crate::engine::{ContainerSpec, Fault, Runtime, RuntimeError, Tar, api};
 use crate::event::Role;
@@ -143,7 +143,7 @@ impl Node {
         let mut spec = plan.container.clone();
         let packed = match plan.role {
             Role::ControlPlane | Role::Worker => {
-                flags::unprivileged(&mut spec, &runtime.engine().await?.host);
+                permissions::unprivileged(&mut spec, &runtime.engine().await?.host);
                 spec.entrypoint = vec!["/bin/bash".into(), path::START.into()];
                 files::archive(
                     plan.index,
@@ -154,7 +154,7 @@ impl Node {
                 )
             }
             Role::Etcd => {
-                flags::etcd_alone(&mut spec);
+                permissions::etcd_alone(&mut spec);
                 files::archive_of_etcd(&plan.overrides, &plan.files)
             }
         };

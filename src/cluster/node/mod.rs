@@ -1,27 +1,27 @@
 //! One node container: its permissions and files, its start, and the connection to its agent.
 
 mod agent_check;
-mod boot;
+pub mod boot;
 mod clock;
 mod copy;
+mod dry_run;
 mod files;
-mod flags;
 mod linking;
 mod pack;
 pub mod path;
+mod permissions;
 mod pod_network;
 mod pod_range;
-mod pretend;
 mod restart;
 
 pub use agent_check::check_agent_starts;
 pub use boot::{Node, NodeError, NodePlan};
 pub use clock::ClockMismatch;
 pub use copy::{copy_from_container, copy_into_container};
+pub use dry_run::{Pretend, Tell};
 pub use files::{NodeFile, Overrides, archive_with_agent, patches, saved_file};
-pub use flags::{CAPABILITIES, unprivileged};
 pub use linking::{IS_STATIC, LinkingError, STATIC_INSTALL_COMMAND};
+pub use permissions::{CAPABILITIES, unprivileged};
 pub use pod_network::PodNetwork;
-pub use pretend::{Pretend, Tell};
 
 pub use crate::event::Role;

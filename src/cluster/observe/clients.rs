@@ -10,7 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::agent::{Agent, AgentError, Call, CallResult, Client, EtcdAccess, Load};
 use crate::cluster::node::{Node, Role, path};
-use crate::event::{Bus, Event};
+use crate::event::Event;
+use crate::state::Bus;
 
 /// Pause after a client ended unexpectedly.
 const AGAIN: Duration = Duration::from_secs(1);

@@ -1,7 +1,7 @@
 //! Observes nodes while they join: samplers in the nodes, and joinder's own clients of etcd.
 
 mod clients;
-mod data;
+mod data_hashes;
 mod observer;
 
 pub use clients::Pace;

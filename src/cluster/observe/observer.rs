@@ -10,10 +10,12 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use super::clients::{self, Pace, Shared};
-use super::data::{self, Watched};
+use super::data_hashes;
+use super::data_hashes::Watched;
 use crate::agent::{Agent, AgentError, Call, CallResult};
 use crate::cluster::node::Node;
-use crate::event::{Bus, ClusterState, Event, Moment, NodeChange};
+use crate::event::{Event, Moment, NodeChange};
+use crate::state::{Bus, ClusterState};
 use crate::sys::clock::Stamp;
 use crate::sys::lock;
 use crate::sys::wait::extended;
@@ -94,7 +96,7 @@ impl Observer {
 
     /// Compares the hashes of all voters' data, unless there is a learner.
     pub async fn compare_data(&self) {
-        data::compare(&self.nodes, &self.events).await;
+        data_hashes::compare(&self.nodes, &self.events).await;
     }
 
     /// Starts joinder's own clients on every node whose member is a voter, also on later ones.
@@ -149,7 +151,7 @@ async fn compare(nodes: Watched, events: Bus, stop: CancellationToken) {
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
-            () = async { sleep(COMPARE).await; data::compare(&nodes, &events).await; } => {}
+            () = async { sleep(COMPARE).await; data_hashes::compare(&nodes, &events).await; } => {}
         }
     }
 }

@@ -16,7 +16,7 @@ mod pause;
 mod refuse;
 mod restart;
 
-super::table::faults! {
+super::registry::faults! {
     "dropAnswer": drop_answer::DropAnswer,
     "delay": delay::Delay,
     "refuse": refuse::Refuse,

@@ -1,24 +1,24 @@
 //! kinder's actions on an existing cluster: kubeadm's commands, and what belongs around them. Each is one file, built from the
 //! steps of workflows.
 
-mod act;
-mod balance;
 mod certs;
 mod config;
 mod context;
+mod dispatch;
 mod error;
 mod external_ca;
 mod info;
 mod init;
 mod join;
+mod load_balancer;
 mod pod_subnet;
 mod reset;
 mod secrets;
 mod smoke;
 mod upgrade;
 
-pub use act::{Action, act};
 pub use context::Options;
+pub use dispatch::{Action, act};
 pub use error::ActionError;
 
 use context::ActionContext;

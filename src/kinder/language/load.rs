@@ -8,8 +8,9 @@ use super::decode::{self, File};
 use super::merge::merge;
 use super::traps;
 use crate::cluster::Topology;
-use crate::expect::Invariants;
-use crate::runner::{self, Artifacts, Language, Loaded, Plan, Request, Step, Task};
+use crate::invariant::Invariants;
+use crate::plan;
+use crate::plan::{Artifacts, Language, Loaded, Plan, Request, Step, Task};
 use crate::step::Cmd;
 use crate::workflow::expand::{Raw, Unknown, Values, resolve, write_out};
 use crate::workflow::file::{Dialect, Node, Problem, Problems, Sources, Value, yaml11_key};
@@ -20,7 +21,7 @@ const UNLIKELY: Duration = Duration::from_millis(1);
 /// The variable that names the artifacts folder for tasks.
 const ARTIFACTS: &str = "ARTIFACTS";
 
-const VERSION_1: runner::OtherLanguage = runner::OtherLanguage {
+const VERSION_1: plan::OtherLanguage = plan::OtherLanguage {
     is_in: is_it,
     plans: version_1,
 };
@@ -30,7 +31,7 @@ const VERSION_1: runner::OtherLanguage = runner::OtherLanguage {
 /// # Errors
 /// All errors in the file, in any of its cases.
 pub fn plans(path: &Path, request: &Request) -> Result<Loaded, Problems> {
-    runner::plans(path, request, VERSION_1)
+    plan::plans(path, request, VERSION_1)
 }
 
 /// The plans of a text, as if it were in the file `path`.
@@ -38,7 +39,7 @@ pub fn plans(path: &Path, request: &Request) -> Result<Loaded, Problems> {
 /// # Errors
 /// As [`plans`].
 pub fn plans_of_text(path: &Path, text: &str, request: &Request) -> Result<Loaded, Problems> {
-    runner::plans_of_text(path, text, request, Some(VERSION_1))
+    plan::plans_of_text(path, text, request, Some(VERSION_1))
 }
 
 /// Does a file say that its version is 1, also in quotes?

@@ -8,7 +8,7 @@ use super::layout::Layout;
 use super::steps::{self, Steps};
 use super::writer::write_workflow;
 use crate::kinder::language::plans_of_text;
-use crate::runner::{Artifacts, Language, Loaded, Request};
+use crate::plan::{Artifacts, Language, Loaded, Request};
 use crate::workflow::file::read;
 use crate::workflow::{ARTIFACTS, Labels, Problems};
 

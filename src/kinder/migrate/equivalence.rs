@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::runner::{Loaded, Plan, Request, Step, Task, plans_of_text};
+use crate::plan::{Loaded, Plan, Request, Step, Task, plans_of_text};
 use crate::step::Cmd;
 use crate::workflow::file::Problem;
 use crate::workflow::{ARTIFACTS, Problems};

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::super::policy::Health;
 use super::rules::rule;
 use super::situation::{Asked, Reply, Situation};
 use crate::event::upstream::etcd::{self, Alarm, CONNECTED_FOR};
 use crate::event::{Member, MemberStatus};
+use crate::kubeadm::version_rules::Health;
 use crate::sys::clock::human;
 
 const START_VOTERS: &str =

@@ -2,9 +2,9 @@
 //! version, from what was seen of a cluster. Pure. `docs/reference/predictions.md` lists the rules and some predictions.
 
 mod advice;
-mod prediction;
 #[cfg(test)]
-mod rows;
+mod doc_tables;
+mod prediction;
 mod rules;
 mod situation;
 #[cfg(test)]

@@ -3,11 +3,11 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::super::policy::{Health, Policy};
 use super::rules::{Rule, rule};
 use crate::event::upstream::etcd::{self, CONNECTED_FOR, Refusal};
 use crate::event::upstream::kubeadm;
 use crate::event::{Before, Own};
+use crate::kubeadm::version_rules::{Health, Policy};
 use crate::sys::clock::human;
 use crate::workflow::Residue;
 

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::policy::{Health, Policy};
 use super::prediction::{Prediction, predict};
 use crate::event::upstream::etcd::{self, Alarm};
-use crate::event::{Before, Limits, Member, MemberId, MemberStatus, Own, Since};
+use crate::event::{Before, Limits, Member, MemberId, MemberStatus, Own};
+use crate::kubeadm::version_rules::{Health, Policy};
+use crate::state::Since;
 use crate::sys::clock::Stamp;
 
 /// What was seen of a cluster.

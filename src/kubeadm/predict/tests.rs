@@ -1,7 +1,8 @@
 //! One situation per row: what is seen, and what follows with which versions.
 
 use super::*;
-use crate::event::{Before, Limits, Member, MemberId, MemberStatus, Own, Since};
+use crate::event::{Before, Limits, Member, MemberId, MemberStatus, Own};
+use crate::state::Since;
 use crate::sys::clock::Stamp;
 
 /// When the situation was seen, in seconds.

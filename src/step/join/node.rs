@@ -26,7 +26,7 @@ async fn read(node: &Node, path: &str, may_be_missing: bool) -> Result<Bytes, No
 }
 
 /// Shared by all joins of a step.
-pub(in super::super) struct Joiner {
+pub(in crate::step) struct Joiner {
     cluster: Arc<Cluster>,
     commands: Commands,
     discovery: Discovery,
@@ -34,7 +34,7 @@ pub(in super::super) struct Joiner {
 
 impl Joiner {
     /// Reads the CA from a control plane whose API server is ready.
-    pub(in super::super) async fn prepare(
+    pub(in crate::step) async fn prepare(
         cluster: Arc<Cluster>,
         commands: Commands,
         discovery: workflow::Discovery,
@@ -135,7 +135,7 @@ impl Joiner {
     }
 
     /// Writes the files that the node needs to find the cluster; returns kubeadm's configuration.
-    pub(in super::super) async fn prepare_node(&self, node: &Node) -> Result<String> {
+    pub(in crate::step) async fn prepare_node(&self, node: &Node) -> Result<String> {
         let commands = &self.commands;
         let control_plane = node.role == Role::ControlPlane;
         let document = config::join(

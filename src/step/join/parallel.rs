@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 
 use super::Joiner;
 use crate::cluster::node::Node;
-use crate::event::Bus;
+use crate::state::Bus;
 use crate::step::StepError;
 
 /// Joins all nodes, at most `in_flight` in parallel; returns the failures in the order of the nodes. Each starts after `delay` and a random

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::Joiner;
 use crate::cluster::node::{Node, Role};
 use crate::cluster::observe::Observer;
-use crate::kubeadm::policy::{SKIPPED_AFTER_ETCD, SKIPPED_BEFORE_ETCD};
+use crate::kubeadm::version_rules::{SKIPPED_AFTER_ETCD, SKIPPED_BEFORE_ETCD};
 use crate::step::{Result, StepError};
 use crate::sys::clock::Stamp;
 use crate::sys::wait::{FOREVER, Patience, last_seen};

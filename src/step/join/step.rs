@@ -237,7 +237,7 @@ impl RunStep for Join {
 }
 
 /// Joins exactly these nodes.
-pub(in super::super) async fn these(
+pub(in crate::step) async fn these(
     world: &World,
     cluster: &Arc<Cluster>,
     nodes: &[Arc<Node>],

@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::asked;
+use super::retry;
 use crate::agent::MemberChange;
 use crate::cluster::{only, peer_url};
 use crate::event::Member;
@@ -48,7 +48,7 @@ words! {
 pub(super) async fn add(world: &World, add: &AddMember, stop: &Stop) -> Result<()> {
     let cluster = world.cluster()?;
     let node = only(&cluster, &add.node).await?;
-    let via = asked::via(&cluster, add.via.as_ref(), None).await?;
+    let via = retry::via(&cluster, add.via.as_ref(), None).await?;
     let peer_url = peer_url(node.address);
     let kind = add.kind.as_str();
     let change = MemberChange::Add {
@@ -58,11 +58,11 @@ pub(super) async fn add(world: &World, add: &AddMember, stop: &Stop) -> Result<(
     let what = format!("add {} as a {kind} via {}", node.name, via.name);
     let is_own = |member: &Member| member.peer_urls.contains(&peer_url);
     let within = add.within.map_or(Duration::ZERO, |within| within.0);
-    let before = match asked::members(&via).await {
+    let before = match retry::members(&via).await {
         Ok(before) => Some(before),
-        Err(_) => asked::members(&via).await.ok(),
+        Err(_) => retry::members(&via).await.ok(),
     };
-    let members = asked::change(&via, &what, &change, within, before.as_deref(), stop).await?;
+    let members = retry::change(&via, &what, &change, within, before.as_deref(), stop).await?;
     // Other members without a name may keep it empty, but must be in the list (kubernetes/kubeadm#2005).
     let name = |member: &Member| match () {
         () if is_own(member) => node.name.clone(),

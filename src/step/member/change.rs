@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::asked;
+use super::retry;
 use crate::agent::MemberChange;
 use crate::cluster::{only, peer_url};
 use crate::event::MemberId;
@@ -121,11 +121,11 @@ async fn one(
 ) -> Result<String> {
     let cluster = world.cluster()?;
     let node = only(&cluster, &wanted.node).await?;
-    let via = asked::via(&cluster, wanted.via.as_ref(), Some(&node)).await?;
+    let via = retry::via(&cluster, wanted.via.as_ref(), Some(&node)).await?;
     let what = format!("{verb} {} via {}", node.name, via.name);
     let failed = |why: String| StepError::Failed(format!("{what}: {why}"));
     let url = peer_url(node.address);
-    let members = asked::members(&via).await.map_err(failed)?;
+    let members = retry::members(&via).await.map_err(failed)?;
     // also by URL, because a member that has not started has no name
     let member = members
         .iter()
@@ -134,7 +134,7 @@ async fn one(
         .map(|member| member.id)
         .ok_or_else(|| failed("it is not in the member list".into()))?;
     let began = Stamp::now();
-    asked::change(
+    retry::change(
         &via,
         &what,
         &change(id),

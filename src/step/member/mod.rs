@@ -1,17 +1,17 @@
 //! `member`: changes the members of a cluster with only etcd. One file for each kind of change.
 
 mod add;
-pub(super) mod asked;
 mod change;
-mod program;
+mod etcd_binary;
 mod put;
+pub(super) mod retry;
 mod start;
 mod step;
 mod stop;
 
-pub use asked::members;
-pub(super) use asked::via;
-pub(super) use program::replace;
+pub(super) use etcd_binary::replace;
+pub use retry::members;
+pub(super) use retry::via;
 pub(super) use start::{again, found};
 pub use step::Member;
 pub use stop::Ending;

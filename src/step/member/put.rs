@@ -5,7 +5,7 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::asked;
+use super::retry;
 use crate::agent::Call;
 use crate::step::{Result, World};
 use crate::sys::clock::{Stamp, human};
@@ -37,11 +37,11 @@ fn kibibyte() -> Size {
 /// etcd's error.
 pub(super) async fn put(world: &World, put: &PutEntries) -> Result<()> {
     let cluster = world.cluster()?;
-    let via = asked::via(&cluster, put.via.as_ref(), None).await?;
+    let via = retry::via(&cluster, put.via.as_ref(), None).await?;
     let size = usize::try_from(put.size.0).unwrap_or(usize::MAX);
     let began = Stamp::now();
     let what = format!("put {} entries via {}", put.entries, via.name);
-    asked::ask(
+    retry::ask(
         &via,
         &what,
         Call::Put {

@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{asked, program};
+use super::{etcd_binary, retry};
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, path};
 use crate::cluster::{Cluster, only, peer_url, status};
@@ -63,7 +63,7 @@ words! {
 ///
 /// # Errors
 /// [`StepError::Wait`] with the last lines of etcd's log.
-pub(in super::super) async fn found(
+pub(in crate::step) async fn found(
     world: &World,
     cluster: &Arc<Cluster>,
     stop: &Stop,
@@ -109,7 +109,7 @@ pub(super) async fn start(
         pause(format!("delay of {delay}"), delay.0, &stop.soft).await?;
     }
     if let Some(version) = &start.version {
-        program::replace(world, &node, version).await?;
+        etcd_binary::replace(world, &node, version).await?;
     }
     let began = Stamp::now();
     launch(world, &cluster, &node).await?;
@@ -134,7 +134,7 @@ pub(super) async fn start(
 ///
 /// # Errors
 /// As [`start`].
-pub(in super::super) async fn again(world: &World, node: &Node, stop: &Stop) -> Result<()> {
+pub(in crate::step) async fn again(world: &World, node: &Node, stop: &Stop) -> Result<()> {
     let cluster = world.cluster()?;
     launch(world, &cluster, node).await?;
     until(&cluster, node, Running::Serving, LIMIT, stop).await
@@ -232,7 +232,7 @@ async fn until(
 async fn started(cluster: &Cluster, node: &Node) -> Result<(), String> {
     let mut said = Vec::new();
     for other in cluster.with_member() {
-        match asked::members(other).await {
+        match retry::members(other).await {
             Ok(members)
                 if Member::of_node(&members, &node.name, node.address)
                     .is_some_and(Member::started) =>

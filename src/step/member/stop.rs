@@ -71,7 +71,7 @@ pub(super) async fn stop(world: &World, stop: &StopMember) -> Result<()> {
 ///
 /// # Errors
 /// As [`stop`].
-pub(in super::super) async fn end(node: &Node, how: Ending) -> Result<()> {
+pub(in crate::step) async fn end(node: &Node, how: Ending) -> Result<()> {
     let ended = node
         .agent()
         .ask(

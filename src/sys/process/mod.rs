@@ -1,7 +1,7 @@
 //! Programs on this machine: each runs in its own process group, is read line by line, and is cleaned up with everything it started.
 
+mod leftovers;
 mod lines;
-mod remains;
 mod run;
 
 pub use lines::Lines;

@@ -15,8 +15,8 @@ use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::Lines;
-use super::remains::{self, Kin, MARK, named};
+use super::leftovers::{Kin, MARK, named};
+use super::{Lines, leftovers};
 use crate::sys::random;
 use crate::sys::stop::Stop;
 use crate::sys::wait::timeout;
@@ -304,12 +304,12 @@ impl Family {
     fn signal(&self, signal: Signal) {
         // Group 0 would be joinder's own; the id of a group that has ended may have been reused.
         if self.kin.leader <= 0 || self.reaped {
-            return remains::signal(&self.kin.others(), signal);
+            return leftovers::signal(&self.kin.others(), signal);
         }
         // Each process gets TERM once: a second one would end what a shell's trap has started at the first.
         let outside = self.kin.outside();
         let _ = killpg(Pid::from_raw(self.kin.leader), signal);
-        remains::signal(&outside, signal);
+        leftovers::signal(&outside, signal);
     }
 }
 

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::super::file::{Dialect, Node, Problem, Sources, Value, decode};
 use super::vars::{self, Raw};
+use crate::workflow::file::{Dialect, Node, Problem, Sources, Value, decode};
 use crate::workflow::{Named, Scalar};
 
 /// A file with all imports resolved.

@@ -3,15 +3,14 @@
 mod import;
 mod labels;
 mod matrix;
+mod resolved;
 mod template;
 mod vars;
-mod written;
 
 pub(crate) use import::{Complete, load};
 pub use labels::Labels;
 pub use matrix::Choice;
 pub(crate) use matrix::{axes, combinations};
+pub(crate) use resolved::{ARTIFACTS, written_out};
 pub(crate) use template::{Unknown, Values, expand as write_out};
 pub(crate) use vars::{Raw, resolve};
-pub(crate) use written::ARTIFACTS;
-pub(crate) use written::written_out;

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, HashMap};
 
 use gtmpl_ng::{Context, FuncError, Function, Limits, Template, Value};
 
-use super::super::file::{Place, Problem, Sources, suggestion};
 use super::labels::Labels;
+use crate::workflow::file::{Place, Problem, Sources, suggestion};
 use crate::workflow::limits::{ONE_TEMPLATE_OUTPUT, TEMPLATE_DEPTH};
 
 /// The engine's output for a missing value.

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::template;
-use super::{Labels, Unknown, Values};
+use super::{Labels, Unknown, Values, template};
 use crate::sys::secret;
 use crate::workflow::file::{Node, Place, Problem, Sources, Value};
 use crate::workflow::limits::VAR_DEPTH;

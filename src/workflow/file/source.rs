@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::super::examples::example;
-use super::super::limits::{EXPANDED_SIZE, FILE_SIZE, IMPORT_DEPTH, IMPORTS, TEMPLATE_OUTPUT};
 use super::tree::{self, Amount, Tree};
 use super::{Dialect, Node, Place, Problem};
 use crate::sys::input;
+use crate::workflow::examples::example;
+use crate::workflow::limits::{EXPANDED_SIZE, FILE_SIZE, IMPORT_DEPTH, IMPORTS, TEMPLATE_OUTPUT};
 
 /// All files that positions refer to.
 #[derive(Clone, Debug, Default)]

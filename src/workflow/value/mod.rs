@@ -2,7 +2,7 @@
 
 mod cluster;
 mod load;
-mod named;
+mod ordered_map;
 mod residue;
 mod selector;
 mod size;
@@ -11,7 +11,7 @@ mod version;
 
 pub use cluster::{ClusterSpec, Discovery, EtcdSpec, NodeVersion, Timeouts};
 pub use load::Load;
-pub use named::{Named, Scalar};
+pub use ordered_map::{Named, Scalar};
 pub use residue::Residue;
 pub use selector::{Pick, Selector};
 pub use size::Size;

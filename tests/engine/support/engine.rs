@@ -131,7 +131,7 @@ impl Program for Prints {
 
 /// An engine in memory. Clones share the same state.
 ///
-/// A call that hangs only returns an error if a [`joinder::engine::deadline::Deadline`] is used. Meant for tokio's paused time.
+/// A call that hangs only returns an error if a [`joinder::engine::timeouts::Deadline`] is used. Meant for tokio's paused time.
 #[derive(Clone)]
 pub struct FakeEngine {
     program: Arc<dyn Program>,

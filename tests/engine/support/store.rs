@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use joinder::agent::{Client, Load};
-use joinder::event::numbers::{self, Write};
-use joinder::event::{CallEnd, ClientCall, Kept, Op};
+use joinder::event::write_ids::Write;
+use joinder::event::{CallEnd, ClientCall, Kept, Op, write_ids};
 use joinder::sys::clock::Stamp;
 
 /// Values by their keys, and how often there was a change.
@@ -50,7 +50,7 @@ impl Store {
             ranges.sort_unstable();
         }
         let register = |n| {
-            let key = numbers::register(n);
+            let key = write_ids::register(n);
             let (value, client, node) = (
                 self.values.get(&key).copied(),
                 "judge".to_owned(),
@@ -72,7 +72,7 @@ impl Store {
         Kept {
             began,
             own,
-            registers: (0..numbers::REGISTERS).map(register).collect(),
+            registers: (0..write_ids::REGISTERS).map(register).collect(),
         }
     }
 
@@ -94,10 +94,10 @@ pub(super) fn failed(load: &Load, n: u64, why: String) -> ClientCall {
 fn blank(load: &Load, n: u64) -> ClientCall {
     let (op, key, value) = match &load.client {
         Client::Writer { index, .. } => {
-            let Write { key, value } = numbers::write(&load.node, *index, n);
+            let Write { key, value } = write_ids::write(&load.node, *index, n);
             (Op::Write, key, Some(value))
         }
-        Client::Reader { .. } => (Op::Read, numbers::register(n), None),
+        Client::Reader { .. } => (Op::Read, write_ids::register(n), None),
         Client::ApiWriter { .. } => (Op::Write, "config-map".into(), Some(n)),
         Client::ApiReader { .. } => (Op::Read, "config-map".into(), None),
     };

@@ -1,6 +1,6 @@
 //! `joinder do ACTION`: flags, actions, and their output.
 
-mod shown;
-mod verb;
+mod command;
+mod output;
 
-pub(crate) use verb::{Do, act};
+pub(crate) use command::{Do, act};

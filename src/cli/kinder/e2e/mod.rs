@@ -1,6 +1,6 @@
 //! `joinder test e2e` and `test e2e-kubeadm`: run the user's test suites with the user's ginkgo.
 
+mod command;
 mod flags;
-mod verb;
 
-pub(crate) use verb::{E2eArgs, E2eKubeadmArgs, kubeadm, kubernetes};
+pub(crate) use command::{E2eArgs, E2eKubeadmArgs, kubeadm, kubernetes};

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::cli::{Ended, Exit, Signals, diag};
-use crate::engine::image::{self, Origin, What};
+use crate::cli::{Ended, Exit, Signals, stderr};
+use crate::image;
+use crate::image::{Origin, What};
 
 const GET: &str = "VERSION is a version (v1.37.2, ci/VERSION), a label (release/stable-1.37, ci/latest), the URL of a folder that contains the files, a local folder or file (also file://PATH), or image:NAME for a node image. To use a mirror for versions and labels, set $JOINDER_RELEASES to its URL or folder. Checksum files (.sha256, .sha512) next to the files are verified.\n\nExamples:\n  joinder get build-artifacts v1.37.2 ./up\n  joinder get build-artifacts --only-kubeadm image:joinder/node:v1.37.2-etcd3.6.16";
 
@@ -60,10 +61,10 @@ pub(crate) async fn artifacts(args: FilesArgs) -> Ended {
             &args.to,
             engine.as_deref(),
             &signals.stop,
-            &diag::say,
+            &stderr::say,
         )
         .await,
     )?;
-    diag::say(&format!("in {}", args.to.display()));
+    stderr::say(&format!("in {}", args.to.display()));
     Ok(Exit::Passed)
 }

@@ -4,9 +4,10 @@ use std::str::FromStr;
 
 use clap::Args;
 
-use crate::cli::{Ended, Exit, InvokedAs, Signals, diag};
-use crate::engine::image::find::reference;
-use crate::engine::image::{self, CopiedPath, ImageError, ImageProvider, Origin, VariantRequest};
+use crate::cli::{Ended, Exit, InvokedAs, Signals, stderr};
+use crate::image;
+use crate::image::lookup::local_images::reference;
+use crate::image::{CopiedPath, ImageError, ImageProvider, Origin, VariantRequest};
 use crate::sys::env;
 
 const VARIANT: &str = "SOURCE has the same format as VERSION in `joinder get build-artifacts`. Everything else stays as in the base image.\n\nExamples:\n  joinder build node-image-variant --image joinder/node:up --with-upgrade-artifacts image:joinder/node:v1.37.2-etcd3.6.16\n  joinder build node-image-variant --image joinder/node:mine --with-kubeadm ./_output/bin/kubeadm --with-path ./files:/kinder/files";
@@ -73,7 +74,7 @@ pub(crate) async fn build(args: VariantArgs, called: InvokedAs) -> Ended {
             (Some(base), _) => base,
             (None, InvokedAs::Kinder) => KINDS[1].to_owned(),
             (None, InvokedAs::Joinder) => {
-                let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &diag::say)?;
+                let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &stderr::say)?;
                 reference(&provider.node_image(None, None).await?).to_owned()
             }
         };
@@ -99,7 +100,7 @@ pub(crate) async fn build(args: VariantArgs, called: InvokedAs) -> Ended {
             runtime.as_ref(),
             &env::cache_dir(),
             &signals.stop,
-            &diag::say,
+            &stderr::say,
         )
         .await
     };
@@ -107,6 +108,6 @@ pub(crate) async fn build(args: VariantArgs, called: InvokedAs) -> Ended {
         Err(e @ ImageError::Version { .. }) => return Err(Exit::BadCommandLine.because(e)),
         built => signals.end(built)?,
     };
-    diag::say(&format!("{} is built", built.name));
-    Ok(diag::after_removal(&built.left))
+    stderr::say(&format!("{} is built", built.name));
+    Ok(stderr::after_removal(&built.left))
 }

@@ -1,0 +1,260 @@
+use super::*;
+use crate::state::fixture::{Script, run_of};
+
+/// The ledger of a run of ten rounds: eight passed, one failed, one is inconclusive.
+fn ledger(dir: &Path) -> PathBuf {
+    let path = dir.join("new/rounds.jsonl");
+    let run = run_of(&Script::rounds());
+    let mut ledger = Ledger::open(&path).expect("made");
+    run.done
+        .iter()
+        .for_each(|case| ledger.append(&run, case).expect("appended"));
+    path
+}
+
+#[test]
+fn rounds_become_a_table_with_reasons() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let merged = merge(&[ledger(dir.path())]).expect("read");
+    assert_eq!(merged.doubts, [""; 0]);
+    insta::assert_snapshot!("ledger_table", merged.table);
+}
+
+/// The table of a passed round and a copy of it in which `from` is replaced by `to`.
+fn with_changed_copy(from: &str, to: &str) -> Merged {
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = ledger(dir.path());
+    let whole = std::fs::read_to_string(&path).expect("text");
+    let first = whole.lines().next().expect("a round");
+    std::fs::write(&path, format!("{first}\n{}\n", first.replace(from, to))).expect("written");
+    merge(&[path]).expect("read")
+}
+
+#[test]
+fn cases_of_one_run_that_only_differ_in_a_version_are_all_counted() {
+    for (from, to) in [("v1.36.3", "v1.37.3"), ("3.6.16", "3.7.3")] {
+        let Merged { table, doubts } = with_changed_copy(from, to);
+        assert!(
+            doubts.is_empty() && table.contains(from) && table.contains(to),
+            "{doubts:?}\n{table}"
+        );
+    }
+}
+
+#[test]
+fn an_own_image_has_rows_of_its_own() {
+    let Merged { table, doubts } =
+        with_changed_copy(r#""custom":"#, r#""own_id":"0123456789ab","custom":"#);
+    assert!(
+        doubts.is_empty() && table.matches("0123456789ab").count() == 1,
+        "{doubts:?}\n{table}"
+    );
+}
+
+#[test]
+fn a_folder_and_another_kind_of_file_get_advice() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = ledger(dir.path());
+
+    let error = read(&[dir.path().join("new")])
+        .expect_err("a folder")
+        .to_string();
+    assert!(
+        error.ends_with(&format!(
+            "is a folder; name the ledger in it: {}",
+            path.display()
+        )),
+        "{error}"
+    );
+    assert!(
+        read(&[dir.path().to_owned()])
+            .expect_err("a folder")
+            .to_string()
+            .ends_with(WHAT_A_LEDGER_IS)
+    );
+
+    std::fs::write(&path, "# Kubernetes\n\n{\"seq\":1}\n").expect("written");
+    let rounds = read(&[path]).expect("read");
+    assert!(
+        rounds.is_incomplete
+            && matches!(&rounds.doubts[..], [doubt] if doubt.contains("is not a ledger")),
+        "{rounds:?}"
+    );
+}
+
+#[test]
+fn a_known_bug_is_listed_although_its_round_passed() {
+    let table = with_changed_copy(
+        r#""known":[]"#,
+        r#""known":[{"check":"join","saw":"3 writes are gone"}]"#,
+    )
+    .table;
+    assert!(
+        table.contains("Known bugs") && table.contains("1 round: join: 3 writes are gone"),
+        "{table}"
+    );
+}
+
+#[test]
+fn a_copy_that_passed_does_not_hide_a_failure() {
+    let Merged { table, doubts } =
+        with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
+    assert!(table.contains("| 1 | 1 | ≤ 100.0 % |"), "{table}");
+    assert!(
+        matches!(&doubts[..], [doubt] if doubt.contains("another result")),
+        "{doubts:?}"
+    );
+}
+
+#[test]
+fn a_known_bug_is_listed_although_its_round_is_inconclusive() {
+    let known = r#""outcome":"inconclusive","reasons":[],"known":[{"check":"join","saw":"3 writes are gone"}]"#;
+    let table = with_changed_copy(r#""outcome":"passed","reasons":[],"known":[]"#, known).table;
+    assert!(
+        table.contains("1 round: join: 3 writes are gone"),
+        "{table}"
+    );
+}
+
+#[test]
+fn a_round_counts_whatever_is_next_to_it_in_its_line() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = ledger(dir.path());
+    let whole = std::fs::read_to_string(&path).expect("text");
+    for (damaged, is_incomplete) in [
+        (format!("\u{feff}{whole}"), false),
+        (whole.replace('\n', ""), false),
+        (format!("{}{whole}", &whole[..50]), true),
+        (whole.replace('\n', "\0\0\0"), true),
+    ] {
+        std::fs::write(&path, &damaged).expect("written");
+        let rounds = read(std::slice::from_ref(&path)).expect("read");
+        assert_eq!(
+            (rounds.all.len(), rounds.is_incomplete),
+            (10, is_incomplete),
+            "{damaged}"
+        );
+    }
+}
+
+#[test]
+fn a_warning_says_where_a_ledger_is_damaged() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = ledger(dir.path());
+    let whole = std::fs::read_to_string(&path).expect("text");
+    for (text, wanted) in [
+        ("\n".to_owned(), " is empty"),
+        (
+            format!("{whole}{0}{0}\n", &whole[..50]),
+            ": line 11 skipped: not a valid round: ",
+        ),
+        (
+            format!("\nx\n{whole}x\n"),
+            ": 2 lines skipped, of which the first is line 2: not a valid round: expected value",
+        ),
+    ] {
+        std::fs::write(&path, text).expect("written");
+        let rounds = read(std::slice::from_ref(&path)).expect("read");
+        assert!(
+            matches!(&rounds.doubts[..], [doubt] if doubt.starts_with(&format!("{}{wanted}", path.display()))),
+            "{rounds:?}"
+        );
+        assert!(rounds.is_incomplete);
+    }
+}
+
+#[test]
+fn a_long_reason_still_says_why_the_round_is_inconclusive() {
+    let mut run = run_of(&Script::rounds());
+    let case = &mut run.done[6];
+    case.tasks[0].verdicts[0].judgement.saw = format!(
+        "4.3s{}; but the disk was slow",
+        ", reader: 9 failed".repeat(30)
+    );
+    assert_eq!(
+        reasons(case, Verdict::Inconclusive)[0].saw,
+        case.tasks[0].verdicts[0].judgement.saw,
+        "its middle is kept"
+    );
+
+    case.tasks[0].verdicts[0]
+        .judgement
+        .saw
+        .insert_str(4, &" ".repeat(REASON));
+    let saw = &reasons(case, Verdict::Inconclusive)[0].saw;
+    assert!(
+        saw.starts_with("4.3s")
+            && saw.ends_with("; but the disk was slow")
+            && saw.chars().count() <= REASON,
+        "{saw}"
+    );
+}
+
+#[test]
+fn a_round_that_was_stopped_is_not_recorded() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let mut ledger = Ledger::open(&dir.path().join("l")).expect("made");
+    let run = run_of(&Script::stopped());
+    ledger.append(&run, &run.done[0]).expect("nothing to do");
+    assert_eq!(ledger.0.metadata().expect("there").len(), 0);
+}
+
+#[test]
+fn a_line_that_cannot_be_used_costs_no_other() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = ledger(dir.path());
+    let whole = std::fs::read_to_string(&path).expect("text");
+    let first = whole.lines().next().expect("a round");
+    let newer = first
+        .replacen(r#""format":1"#, r#""format":2"#, 1)
+        .replace("k3v9x2ab", "other");
+    std::fs::write(
+        &path,
+        format!("{whole}{first}\n{newer}\n\nnot a round\n{}", &first[..50]),
+    )
+    .expect("written");
+    let merged = merge(std::slice::from_ref(&path)).expect("read");
+    assert_eq!(merged.doubts.len(), 4, "{:?}", merged.doubts);
+    assert!(
+        merged.table.contains("| 9 | 1 | ≤ 42.9 % |"),
+        "{}",
+        merged.table
+    );
+
+    // appending after an incomplete line must not lose the new one
+    let run = run_of(&Script::passing());
+    Ledger::open(&path)
+        .expect("opened")
+        .append(&run, &run.done[0])
+        .expect("appended");
+    let last = std::fs::read_to_string(&path)
+        .expect("text")
+        .lines()
+        .last()
+        .map(serde_json::from_str::<Entry>);
+    assert!(last.is_some_and(|last| last.is_ok()));
+}
+
+#[test]
+fn a_round_is_read_as_it_was_written_whatever_its_texts() {
+    let dir = tempfile::tempdir().expect("a folder");
+    let path = dir.path().join("rounds.jsonl");
+
+    crate::sys::arbitrary::check_texts(200, |text| {
+        let mut run = run_of(&Script::passing());
+        run.done[0].choice = vec![("axis".to_owned(), format!(r#"{text}{{"format":1}}"#))];
+        std::fs::write(&path, "").expect("emptied");
+        Ledger::open(&path)
+            .expect("opened")
+            .append(&run, &run.done[0])
+            .expect("appended");
+
+        let rounds = read(std::slice::from_ref(&path)).expect("read");
+        assert_eq!(rounds.doubts, [""; 0]);
+        let written = std::fs::read_to_string(&path).expect("text");
+        assert_eq!(
+            serde_json::to_string(&rounds.all[0]).expect("JSON") + "\n",
+            written
+        );
+    });
+}

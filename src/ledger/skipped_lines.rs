@@ -1,0 +1,100 @@
+//! The lines of a ledger that do not count, and the warnings about them.
+
+use std::mem::discriminant;
+use std::path::Path;
+
+use thiserror::Error;
+
+#[derive(Debug, Error)]
+pub(crate) enum SkipReason {
+    #[error("not a valid round: {cause}")]
+    Invalid { cause: String },
+    #[error("the last line is incomplete")]
+    Incomplete,
+    #[error("newer format; use the joinder version that wrote them")]
+    NewerFormat,
+    #[error("round already counted")]
+    Repeated,
+    #[error("round already counted with another result; the worse one counts")]
+    Contradicted,
+}
+
+/// The skipped lines of one file, grouped by the kind of reason, so that a large file gives few warnings.
+#[derive(Debug, Default)]
+pub(crate) struct SkippedLines(Vec<Group>);
+
+#[derive(Debug)]
+struct Group {
+    first_reason: SkipReason,
+    first_line: usize,
+    last_line: usize,
+    count: usize,
+}
+
+impl SkippedLines {
+    /// A line may hold several rounds, and counts once.
+    pub(crate) fn add(&mut self, line: usize, reason: SkipReason) {
+        match self
+            .0
+            .iter_mut()
+            .find(|group| discriminant(&group.first_reason) == discriminant(&reason))
+        {
+            Some(group) if group.last_line == line => {}
+            Some(group) => {
+                group.last_line = line;
+                group.count += 1;
+            }
+            None => self.0.push(Group {
+                first_reason: reason,
+                first_line: line,
+                last_line: line,
+                count: 1,
+            }),
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// For a file without a round: what is wrong with its first invalid line. `None` if it may be a ledger all the same.
+    pub(crate) fn why_not_a_ledger(&self) -> Option<String> {
+        if self
+            .0
+            .iter()
+            .any(|group| matches!(group.first_reason, SkipReason::NewerFormat))
+        {
+            return None;
+        }
+        self.0.iter().find_map(|group| match &group.first_reason {
+            SkipReason::Invalid { cause } => Some(format!("line {}: {cause}", group.first_line)),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn warnings(&self, file: &Path) -> Vec<String> {
+        self.0
+            .iter()
+            .map(|group| {
+                format!(
+                    "{}: {}: {}",
+                    file.display(),
+                    group.describe_lines(),
+                    group.first_reason
+                )
+            })
+            .collect()
+    }
+}
+
+impl Group {
+    fn describe_lines(&self) -> String {
+        match self.count {
+            1 => format!("line {} skipped", self.first_line),
+            count => format!(
+                "{count} lines skipped, of which the first is line {}",
+                self.first_line
+            ),
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! Makes plans from a file: one for each case, with tasks that are checked against each other.
+
+mod case;
+mod check;
+mod client_load;
+mod etcd_only;
+mod expand;
+mod task;
+mod types;
+
+pub use case::Workflow;
+pub use expand::{Artifacts, Loaded, Request};
+pub(crate) use expand::{OtherLanguage, plans, plans_of_text};
+pub use task::{Group, Step, Task};
+pub use types::{Language, Plan};

@@ -1,7 +1,0 @@
-//! What `joinder qualify` makes of ledgers: which rounds count, which test runs next, and the page.
-
-mod candidate;
-mod comparison;
-
-pub use candidate::{Candidate, Side};
-pub use comparison::{Comparison, Finding, Test};

@@ -1,0 +1,155 @@
+//! Quoting for GitHub's Markdown. Each function shows its text as the terminal would.
+
+use std::fmt::Write as _;
+
+use super::style::{one_line, plain};
+
+/// Text in a paragraph, heading, list item or table cell.
+pub(crate) fn markdown(text: &str) -> String {
+    let text = plain(text);
+    let mut escaped = String::with_capacity(text.len());
+
+    for (index, c) in text.char_indices() {
+        let (before, after) = (&text[..index], &text[index + c.len_utf8()..]);
+        let is_at_edge = before.is_empty() || after.is_empty();
+        match c {
+            '\n' => escaped += "<br>",
+            '<' => escaped += "&lt;",
+            '>' => escaped += "&gt;",
+            '&' => escaped += "&amp;",
+            // `@` and `#` link to users and issues. Spaces at an edge start a code block, or undo the emphasis around the text.
+            _ if c == '@' || c == '#' || (c.is_whitespace() && is_at_edge) => {
+                drop(write!(escaped, "&#{};", u32::from(c)))
+            }
+            _ if is_markup(before, c, after) => escaped.extend(['\\', c]),
+            _ => escaped.push(c),
+        }
+    }
+    escaped
+}
+
+fn is_markup(before: &str, c: char, after: &str) -> bool {
+    let ends_list_number = || {
+        before.bytes().all(|byte| byte.is_ascii_digit())
+            && (after.is_empty() || after.starts_with(' '))
+    };
+    match c {
+        '-' | '+' | '=' => before.is_empty(),
+        // A bare address becomes a link, in which backslashes are shown.
+        ':' => after.starts_with("//"),
+        '.' => before.ends_with("www") || ends_list_number(),
+        _ => "\\`*_{}[]()!|~$".contains(c),
+    }
+}
+
+/// Code within a line, outside of tables.
+pub(crate) fn code_span(code: &str) -> String {
+    let code = one_line(code);
+    if code.trim_matches(' ').is_empty() {
+        return markdown(&code);
+    }
+
+    // One space on each side is dropped when it is shown.
+    let padding = if code.starts_with(['`', ' ']) || code.ends_with(['`', ' ']) {
+        " "
+    } else {
+        ""
+    };
+    let fence = fence(&code, 1);
+    format!("{fence}{padding}{code}{padding}{fence}")
+}
+
+/// Code in a table cell.
+pub(crate) fn code_cell(code: &str) -> String {
+    code_span(code).replace('|', "\\|")
+}
+
+/// Lines of code. The block must begin at the start of a line.
+pub(crate) fn code_block(code: &str) -> String {
+    let code = plain(code);
+    let fence = fence(&code, 3);
+    format!("{fence}\n{code}\n{fence}\n")
+}
+
+/// More backticks than the code has in a row.
+fn fence(code: &str, min_length: usize) -> String {
+    let longest_run = code.split(|c| c != '`').map(str::len).max().unwrap_or(0);
+    "`".repeat(min_length.max(longest_run + 1))
+}
+
+#[cfg(test)]
+mod tests {
+    use pulldown_cmark::{Event, Options, Parser};
+
+    use super::*;
+    use crate::sys::arbitrary::check_texts;
+
+    const PLACEHOLDER: &str = "PLACEHOLDER";
+    const TABLE: &str = "| a | b |\n|---|---|\n| PLACEHOLDER | end |\n";
+
+    /// The elements of a document, and its text.
+    fn parse(document: &str) -> (Vec<String>, String) {
+        let options = Options::ENABLE_TABLES
+            | Options::ENABLE_STRIKETHROUGH
+            | Options::ENABLE_TASKLISTS
+            | Options::ENABLE_MATH;
+        let (mut elements, mut text) = (Vec::new(), String::new());
+        for event in Parser::new_ext(document, options) {
+            match event {
+                Event::Text(part) | Event::Code(part) => text += &part,
+                Event::InlineHtml(tag) if &*tag == "<br>" => text.push('\n'),
+                other => elements.push(format!("{other:?}")),
+            }
+        }
+        (elements, text)
+    }
+
+    /// In place of the placeholder, `quoted` must show `expected` and change nothing else.
+    fn assert_literal(template: &str, quoted: &str, expected: &str) {
+        let (elements, text) = parse(template);
+        let document = template.replace(PLACEHOLDER, quoted);
+        assert_eq!(
+            parse(&document),
+            (elements, text.replace(PLACEHOLDER, expected)),
+            "{document}"
+        );
+    }
+
+    #[test]
+    fn any_text_stays_text() {
+        check_texts(2_000, |text| {
+            let (quoted, expected) = (markdown(text), plain(text));
+            assert_literal(TABLE, &quoted, &expected);
+            assert!(
+                !quoted.replace("\\://", "").contains("://") && !quoted.contains("www."),
+                "GitHub finds a link in {quoted}"
+            );
+
+            // an empty element is no element
+            if !expected.is_empty() && expected != "\n" {
+                for template in [
+                    "PLACEHOLDER\n\nend",
+                    "- PLACEHOLDER\n- end",
+                    "- **PLACEHOLDER** end",
+                    "#### PLACEHOLDER\nend",
+                ] {
+                    assert_literal(template, &quoted, &expected);
+                }
+            }
+        });
+    }
+
+    #[test]
+    fn any_code_stays_code() {
+        check_texts(2_000, |code| {
+            assert_literal("run PLACEHOLDER again", &code_span(code), &one_line(code));
+            assert_literal(TABLE, &code_cell(code), &one_line(code));
+
+            let (elements, text) = parse(&format!("{}end", code_block(code)));
+            assert_eq!(
+                (elements, text),
+                (parse("```\nx\n```\nend").0, format!("{}\nend", plain(code)))
+            );
+        });
+    }
+}

@@ -1,0 +1,6 @@
+//! Text for people: colours, widths, and quoting for Markdown.
+
+pub(crate) mod markdown;
+pub(crate) mod style;
+
+pub use style::plain;
