@@ -23,6 +23,7 @@ pub mod signal;
 pub mod stop;
 mod string_enum;
 pub mod terminal;
+pub mod time_range;
 pub mod wait;
 
 pub use mutex::lock;

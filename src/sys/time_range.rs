@@ -1,0 +1,44 @@
+//! Ranges of times and of durations.
+
+use std::time::Duration;
+
+use super::clock::Stamp;
+
+/// The time between two moments, including both.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TimeRange {
+    pub start: Stamp,
+    pub end: Stamp,
+}
+
+impl TimeRange {
+    pub fn new(start: Stamp, end: Stamp) -> Self {
+        Self { start, end }
+    }
+
+    /// Zero if it ends before it starts, which only a damaged record has.
+    pub fn duration(self) -> Duration {
+        self.end.since(self.start)
+    }
+
+    pub fn contains(self, time: Stamp) -> bool {
+        self.start <= time && time <= self.end
+    }
+}
+
+/// A duration that is only known within bounds, or may be chosen within them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DurationRange {
+    pub min: Duration,
+    pub max: Duration,
+}
+
+impl DurationRange {
+    pub fn new(min: Duration, max: Duration) -> Self {
+        Self { min, max }
+    }
+
+    pub fn exactly(duration: Duration) -> Self {
+        Self::new(duration, duration)
+    }
+}
