@@ -3,5 +3,5 @@
   run: sudo apt-get update && sudo apt-get install --yes protobuf-compiler libprotobuf-dev
 - name: Set the compiler's flags, and write man pages and completions
   run: |
-    . scripts/before-dist
+    . scripts/release/before-dist
     echo "RUSTFLAGS=$RUSTFLAGS" >>"$GITHUB_ENV"

@@ -92,7 +92,7 @@ joinder_path() { jq -r 'select(.reason == "compiler-artifact" and .target.name =
 # default_version KUBERNETES|ETCD: what `joinder build node-image` builds
 default_version() { sed -n "s/^pub const $1: &str = \"\(.*\)\";$/\1/p" "$ROOT/src/engine/image/default_versions.rs"; }
 
-# Where scripts/with-empty-engine serves the stand-ins, in its own network namespace.
+# Where scripts/support/with-empty-engine serves the stand-ins, in its own network namespace.
 export STAND_IN_REGISTRY=127.0.0.1:5000
 
 install_registry() {

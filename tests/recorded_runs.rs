@@ -71,7 +71,7 @@ fn replay(path: &Path) -> String {
     format!("{name}: exit code {exit}, {}", junit(dir.path()))
 }
 
-/// `scripts/record-runs` makes them.
+/// `scripts/support/record-runs` makes them.
 #[test]
 fn recorded_runs_are_read_without_a_warning_and_judged_again_as_they_were() {
     let mut paths: Vec<PathBuf> = fs::read_dir("tests/data/runs")

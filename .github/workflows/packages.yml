@@ -21,7 +21,7 @@ jobs:
         gh release download "$TAG" --pattern 'joinder-*-linux-gnu.tar.xz' --dir target/packages
         # the image is made of Debian's packages
         docker run --rm --volume "$PWD:/joinder" --workdir /joinder debian:trixie \
-          sh -c 'apt-get update && apt-get install --yes xz-utils && scripts/package target/packages'
+          sh -c 'apt-get update && apt-get install --yes xz-utils && scripts/release/package target/packages'
     - uses: actions/attest-build-provenance@v4
       with:
         subject-path: |

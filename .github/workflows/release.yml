@@ -131,7 +131,7 @@ jobs:
         run: "sudo apt-get update && sudo apt-get install --yes protobuf-compiler libprotobuf-dev"
       - name: "Set the compiler's flags, and write man pages and completions"
         run: |
-          . scripts/before-dist
+          . scripts/release/before-dist
           echo "RUSTFLAGS=$RUSTFLAGS" >>"$GITHUB_ENV"
       - name: Install dist
         run: ${{ matrix.install_dist.run }}

@@ -335,12 +335,12 @@ fn pods_have_addresses_of_their_nodes_range(cluster: &Kept) {
     );
 }
 
-/// Kubernetes' `e2e_kubeadm`, from `scripts/build-e2e-kubeadm`, with the specs for uploaded certificates.
+/// Kubernetes' `e2e_kubeadm`, from `scripts/support/build-e2e-kubeadm`, with the specs for uploaded certificates.
 fn kubeadms_own_suite_passes(cluster: &Kept, artifacts: &Path) {
     let suite = std::env::var("E2E_KUBEADM").unwrap_or_else(|_| "target/e2e-kubeadm".into());
     assert!(
         Path::new(&suite).join("e2e_kubeadm.test").exists(),
-        "build the suite first: scripts/build-e2e-kubeadm {suite}"
+        "build the suite first: scripts/support/build-e2e-kubeadm {suite}"
     );
     let suite = std::path::absolute(suite)
         .expect("a path")

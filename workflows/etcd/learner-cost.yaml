@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=../../schema/workflow.v2.json
 version: 2
 summary: What one more member costs the leader, before, while it learns, and as a voter; for n members and n + 1
-# It reports and demands next to nothing: scripts/etcd-tables prints the table from the events. 120 writes a second in all, shared out
+# It reports and demands next to nothing: scripts/measure/etcd-tables prints the table from the events. 120 writes a second in all, shared out
 # among the n voters' writers. From the promotion on the new voter has a writer too, so `voting` has 1/n more of them.
 # an empty version is the default one
 vars: {etcd: "", phase: 8s}

@@ -1,5 +1,5 @@
 # Events of the runs of one workflow, slurped, to the rows of its table; `$kind` says of which: voter-vs-learner, slot-hold, learner-cost.
-# scripts/etcd-tables has only those types of events that are used here.
+# scripts/measure/etcd-tables has only those types of events that are used here.
 def two: (. * 100 | round) / 100;
 def median: sort | if length == 0 then null elif length % 2 == 1 then .[length / 2 | floor] else (.[length / 2 - 1] + .[length / 2]) / 2 end;
 def cell: map(values) | if length == 0 then "not seen" else "\(median | two) (\(min | two)–\(max | two))" end;
