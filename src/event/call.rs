@@ -13,7 +13,8 @@ pub struct ClientCall {
     pub client: String,
     /// The node that was called; empty for calls through the load balancer.
     pub node: String,
-    /// The operation.
+    #[serde(rename = "op")]
+    // RENAME: kind
     pub op: Op,
     /// The key, without the run's prefix.
     pub key: String,
@@ -23,46 +24,57 @@ pub struct ClientCall {
     pub began: Stamp,
     /// When its result was known.
     pub ended: Stamp,
-    /// How it ended.
+    #[serde(rename = "end")]
+    // RENAME: outcome
     pub end: CallEnd,
     /// etcd's revision in the answer; 0 if there was none.
     pub revision: u64,
 }
 
-/// The operation of a call.
+impl ClientCall {
+    /// Whether it went through the load balancer to an API server, and not to an etcd member.
+    pub fn is_through_api_server(&self) -> bool {
+        self.node.is_empty()
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+// RENAME: CallKind
 pub enum Op {
-    /// Put a value.
     Write,
     /// A linearizable read.
     Read,
 }
 
-/// How a call ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "kebab-case")]
+// RENAME: CallOutcome
 pub enum CallEnd {
-    /// It succeeded.
     Ok,
     /// It failed and had no effect.
     Failed {
-        /// The reason.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: String,
     },
     /// It may have taken effect, or may still do so.
     Unknown {
-        /// Why the result is unknown.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: String,
     },
 }
 
 /// What etcd holds of everything the clients wrote.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// RENAME: FinalRead
 pub struct Kept {
     /// When the read began: all writes acknowledged before then must be included.
     pub began: Stamp,
-    /// Numbers found under the writers' own keys, as inclusive ranges, by key prefix.
+    /// The numbers of the writes to unique keys that were found, as inclusive ranges, by key prefix.
+    #[serde(rename = "own")]
+    // RENAME: unique_keys
     pub own: BTreeMap<String, Vec<(u64, u64)>>,
     /// A read of each register.
     pub registers: Vec<ClientCall>,

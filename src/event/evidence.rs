@@ -20,9 +20,13 @@ pub enum Evidence {
         /// The control planes that join.
         nodes: Vec<String>,
         /// The state before they join, or why nothing can be predicted.
+        #[serde(rename = "before")]
+        // RENAME: preconditions
         before: Result<Before, String>,
     },
     /// The step has ended. Not published if the run was stopped, and then nothing is judged.
+    #[serde(rename = "step")]
+    // RENAME: StepEnded
     Step {
         /// How it ended, before anything was judged.
         outcome: Outcome,
@@ -38,14 +42,16 @@ pub enum Evidence {
         etcd: Option<String>,
         /// What happens from this time on belongs to the task.
         began: Stamp,
-        /// When the step ended.
         ended: Stamp,
     },
     /// What happens up to this time belongs to the task.
     Window {
         /// The only expectation that this applies to, `promotion` or `leader`; `None` for all others.
+        #[serde(rename = "only")]
+        // RENAME: only_for
         only: Option<String>,
-        /// The end of the time window.
+        #[serde(rename = "to")]
+        // RENAME: end
         to: Stamp,
     },
     /// `members`, and what failed joins left behind.
@@ -58,6 +64,8 @@ pub enum Evidence {
         /// The Node objects, or why they could not be listed.
         nodes: Result<Readiness, String>,
         /// Time since the end of the step.
+        #[serde(rename = "after")]
+        // RENAME: elapsed
         after: Duration,
     },
     /// `progress`: a new Deployment.
@@ -65,34 +73,42 @@ pub enum Evidence {
         /// Whether it is available; the reason if not.
         available: Result<(), String>,
         /// Time since it was created.
+        #[serde(rename = "after")]
+        // RENAME: elapsed
         after: Duration,
     },
     /// `logs`: where a text was searched for.
     Log {
         /// `kubeadm`, `kubelet`, `etcd`, …
         component: String,
-        /// The text.
         text: String,
         /// Nodes whose log contains it.
         nodes: Vec<String>,
         /// Nodes whose log could not be read, each with the reason.
+        #[serde(rename = "unread")]
+        // RENAME: unreadable
         unread: Vec<String>,
         /// Whether the component has not run on any node, so that there was no log to search.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         never_ran: bool,
     },
     /// `lostWrites` and `staleReads`.
+    #[serde(rename = "kept")]
+    // RENAME: FinalRead
     Kept {
         /// What etcd holds of everything joinder's clients wrote, or why it could not be read.
+        #[serde(rename = "kept")]
+        // RENAME: read
         kept: Result<Kept, String>,
     },
 }
 
-/// Node objects as listed by an API server.
+/// The names of the Node objects that an API server lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+// RENAME: NodeReadiness
 pub struct Readiness {
-    /// Names of the Ready nodes.
     pub ready: Vec<String>,
-    /// Names of the others.
+    #[serde(rename = "waiting")]
+    // RENAME: not_ready
     pub waiting: Vec<String>,
 }

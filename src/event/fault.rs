@@ -4,27 +4,35 @@ use serde::{Deserialize, Serialize};
 
 use crate::sys::clock::Stamp;
 
-/// A step in the life of a fault.
+/// How far a fault has come, from being armed to being healed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(
     tag = "is",
     rename_all = "kebab-case",
     rename_all_fields = "snake_case"
 )]
+// RENAME: FaultStatus
 pub enum FaultMoment {
     /// It waits for its trigger.
     Armed,
     /// It was triggered and injected.
+    #[serde(rename = "done")]
+    // RENAME: Triggered
     Done {
-        /// What triggered it.
+        #[serde(rename = "by")]
+        // RENAME: trigger
         by: String,
         /// When the injection began.
         began: Stamp,
         /// Nodes whose members cannot serve because of it.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        #[serde(rename = "down")]
+        // RENAME: down_nodes
         down: Vec<String>,
-        /// Whether this lasts until the fault is healed. Otherwise they recover by themselves.
+        /// If false, the members of those nodes recover by themselves.
         #[serde(default)]
+        #[serde(rename = "lasts")]
+        // RENAME: lasts_until_healed
         lasts: bool,
         /// Whether it stops processes or disturbs the network. Other faults change files, or only kubeadm's calls.
         #[serde(default)]
@@ -32,22 +40,23 @@ pub enum FaultMoment {
     },
     /// There is proof that it took effect.
     #[serde(rename = "bit")]
+    // RENAME: Confirmed
     Injected {
-        /// The proof: a counter, a process that has ended, a delayed call.
+        /// A counter, a process that has ended, a delayed call.
         proof: String,
     },
-    /// It was healed.
     Healed,
-    /// It was never triggered.
     NeverTriggered,
     /// It could not be injected or healed.
     Failed {
-        /// Why.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: String,
     },
     /// It does not apply here, which does not count as passed.
     NotApplicable {
-        /// Why.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: String,
     },
 }
@@ -64,9 +73,15 @@ pub struct EtcdCall {
     /// When the proxy had finished with it.
     pub ended: Stamp,
     /// etcd's gRPC status code, 0 for OK; `None` if it did not answer.
+    #[serde(rename = "answered")]
+    // RENAME: status_code
     pub answered: Option<u32>,
     /// etcd's error message, or why there was no answer.
+    #[serde(rename = "said")]
+    // RENAME: message
     pub said: String,
     /// How a fault changed the answer, and which fault; `None` if kubeadm got etcd's answer unchanged.
+    #[serde(rename = "disturbed")]
+    // RENAME: disturbance
     pub disturbed: Option<String>,
 }

@@ -19,6 +19,7 @@ pub struct NotCollected(pub String);
 
 impl NotCollected {
     /// From an error that occurred in a node or on the way there.
+    // RENAME: from_error
     pub fn because(error: impl std::fmt::Display) -> Self {
         Self(error.to_string())
     }
@@ -32,10 +33,11 @@ pub struct Inspection {
     /// The address of its container.
     pub address: Ipv4Addr,
     /// What kubeadm was asked to do.
+    #[serde(rename = "inputs")]
+    // RENAME: kubeadm_inputs
     pub inputs: KubeadmInputs,
     /// The files and folders that are kubeadm's business, by path.
     pub files: BTreeMap<String, File>,
-    /// Its Node object.
     pub node_object: Collected<NodeObject>,
     /// Where its etcd keeps the database and the log.
     pub etcd_storage: Collected<Vec<StoredFile>>,
@@ -48,7 +50,6 @@ pub struct Inspection {
 pub struct KubeadmInputs {
     /// kubeadm's version; `None` if it does not say.
     pub version: Option<String>,
-    /// The settings of this node.
     pub node: NodeSettings,
     /// The patches in the folder that the configuration names.
     pub patches: Vec<Patch>,
@@ -80,13 +81,11 @@ pub struct NodeSettings {
 pub struct Patch {
     /// The name of its file, which begins with its target, as in `etcd0+json.yaml`.
     pub file: String,
-    /// How it is applied.
     pub kind: PatchKind,
     /// One document of the file.
     pub body: Value,
 }
 
-/// How kubeadm applies a patch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PatchKind {
@@ -100,6 +99,7 @@ pub enum PatchKind {
 
 /// A file or a folder.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+// RENAME: InspectedFile
 pub struct File {
     /// Its permissions.
     pub mode: u32,
@@ -107,19 +107,16 @@ pub struct File {
     pub owner: String,
     /// Whether it was written, or as a folder created, while kubeadm ran. Otherwise it is the user's or the image's.
     pub is_new: bool,
-    /// What it holds.
     pub content: Content,
 }
 
-/// What a file holds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+// RENAME: FileContent
 pub enum Content {
-    /// It is a folder.
     Folder,
     /// A manifest or the kubelet's configuration. The kubelet's flags are a document with the list `command`.
     Document(Value),
-    /// A kubeconfig.
     Kubeconfig(Box<Kubeconfig>),
     /// One certificate, or a bundle.
     Certificates(Vec<Certificate>),
@@ -129,7 +126,6 @@ pub enum Content {
     PublicKey(String),
     /// Not what its name promises; with the reason.
     Invalid(String),
-    /// Anything else.
     Other,
 }
 
@@ -137,11 +133,11 @@ impl Content {
     /// The fingerprints of the public keys in it.
     pub fn public_keys(&self) -> BTreeSet<String> {
         match self {
-            Self::Certificates(all) => all
+            Self::Certificates(certificates) => certificates
                 .iter()
                 .map(|certificate| certificate.public_key.clone())
                 .collect(),
-            Self::PrivateKey(Some(key)) | Self::PublicKey(key) => [key.clone()].into(),
+            Self::PrivateKey(Some(key)) | Self::PublicKey(key) => BTreeSet::from([key.clone()]),
             _ => BTreeSet::new(),
         }
     }
@@ -168,6 +164,8 @@ pub struct Certificate {
     /// The subject's organizations: for Kubernetes, the groups.
     pub organizations: BTreeSet<String>,
     /// The host names and addresses that it is valid for.
+    #[serde(rename = "names")]
+    // RENAME: alt_names
     pub names: BTreeSet<String>,
     /// What it may be used for, as in `client auth`.
     pub usages: BTreeSet<String>,
@@ -179,18 +177,14 @@ pub struct Certificate {
     pub key_id: Option<String>,
     /// That identifier of the certificate that has signed it.
     pub issuer_key_id: Option<String>,
-    /// When it becomes valid.
     pub not_before: Timestamp,
-    /// When it expires.
     pub not_after: Timestamp,
     /// The time from when its file was written until it expires.
     pub lifetime: Duration,
 }
 
-/// A Node object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeObject {
-    /// Its labels.
     pub labels: BTreeMap<String, String>,
     /// Its taints, each as `KEY=VALUE:EFFECT`.
     pub taints: BTreeSet<String>,
@@ -202,6 +196,8 @@ pub struct StoredFile {
     /// Its path in etcd's container.
     pub path: String,
     /// Its path on the node; `None` if it exists only in the container.
+    #[serde(rename = "on_node")]
+    // RENAME: node_path
     pub on_node: Option<String>,
     /// The type of its file system.
     pub file_system: String,
@@ -209,6 +205,7 @@ pub struct StoredFile {
 
 /// What was tried on a control plane that has joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// RENAME: ProbeResults
 pub struct Probes {
     /// Each socket on which its etcd listens, asked without a certificate.
     pub listeners: Collected<Vec<Listener>>,
@@ -225,7 +222,6 @@ pub struct Probes {
 /// A socket of etcd.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listener {
-    /// Its address.
     pub address: SocketAddr,
     /// The schemes, of `http` and `https`, with which it has served a client or peer that had no certificate.
     pub served_anonymously: Vec<String>,
@@ -236,7 +232,6 @@ pub struct Listener {
 pub struct AdvertisedUrl {
     /// What should answer there.
     pub service: Service,
-    /// The URL.
     pub url: String,
 }
 
@@ -246,12 +241,12 @@ pub struct AdvertisedUrl {
 pub enum Service {
     /// etcd, for clients or peers.
     Etcd,
-    /// The API server.
     ApiServer,
 }
 
 /// What another control plane sees.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// RENAME: NeighbourView
 pub struct Neighbour {
     /// For each advertised URL, the address at which a server with a valid certificate answered.
     pub reached: BTreeMap<String, Collected<IpAddr>>,
@@ -259,9 +254,7 @@ pub struct Neighbour {
     pub shared_keys: BTreeMap<String, BTreeSet<String>>,
 }
 
-/// The cluster's CA.
 pub const CLUSTER_CA: &str = "/etc/kubernetes/pki/ca.crt";
-/// etcd's CA.
 pub const ETCD_CA: &str = "/etc/kubernetes/pki/etcd/ca.crt";
 /// The files that all control planes must have in common.
 pub const SHARED_KEYS: [&str; 8] = [
@@ -275,29 +268,28 @@ pub const SHARED_KEYS: [&str; 8] = [
     "/etc/kubernetes/pki/sa.pub",
 ];
 /// The folder of the manifests of static pods.
+// RENAME: MANIFESTS_DIR
 pub const MANIFESTS: &str = "/etc/kubernetes/manifests";
 /// The kubelet's configuration, and the part of it that belongs to one node.
 pub const KUBELET_CONFIGS: [&str; 2] = [
     "/var/lib/kubelet/config.yaml",
     "/var/lib/kubelet/instance-config.yaml",
 ];
-/// The kubelet's flags.
 pub const KUBELET_FLAGS: &str = "/var/lib/kubelet/kubeadm-flags.env";
 
 impl Inspection {
     /// The document in the file with this path.
     pub fn document(&self, path: &str) -> Option<&Value> {
-        if let Content::Document(document) = &self.files.get(path)?.content {
-            Some(document)
-        } else {
-            None
+        match &self.files.get(path)?.content {
+            Content::Document(document) => Some(document),
+            _ => None,
         }
     }
 
     /// The certificates in the file with this path; none if there is no such file.
     pub fn certificates(&self, path: &str) -> &[Certificate] {
         match self.files.get(path).map(|file| &file.content) {
-            Some(Content::Certificates(all)) => all,
+            Some(Content::Certificates(certificates)) => certificates,
             _ => &[],
         }
     }

@@ -7,44 +7,64 @@ use serde::{Deserialize, Serialize};
 
 /// The state of the cluster before control planes join, and how they join.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// RENAME: JoinPreconditions
 pub struct Before {
     /// Version of the joining nodes' kubeadm, `v1.36.3`.
+    #[serde(rename = "kubeadm")]
+    // RENAME: kubeadm_version
     pub kubeadm: String,
     /// Version of the existing voters, `3.6.16`.
+    #[serde(rename = "etcd")]
+    // RENAME: etcd_version
     pub etcd: String,
     /// Voters in the member list.
     pub voters: usize,
     /// Voters that do not answer, including the joining node's own entry.
+    #[serde(rename = "down")]
+    // RENAME: down_voters
     pub down: usize,
     /// Learners of other nodes that nobody will promote.
+    #[serde(rename = "stale")]
+    // RENAME: stale_learners
     pub stale: usize,
     /// The maximum number of learners (`--max-learners`).
+    #[serde(rename = "limit")]
+    // RENAME: max_learners
     pub limit: usize,
     /// What the member list already holds for the joining node.
+    #[serde(rename = "own")]
+    // RENAME: membership
     pub own: Own,
-    /// Whether a member raises the alarm NOSPACE.
+    #[serde(rename = "no_space")]
+    // RENAME: has_nospace_alarm
     pub no_space: bool,
     /// Number of control planes that join.
     pub joiners: usize,
     /// Whether they join in parallel; otherwise one after the other.
+    #[serde(rename = "at_once")]
+    // RENAME: in_parallel
     pub at_once: bool,
-    /// kubeadm's own limits.
+    #[serde(rename = "limits")]
+    // RENAME: timeouts
     pub limits: Limits,
 }
 
 /// What the member list holds for a node that joins with an empty data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "snake_case")]
+// RENAME: ExistingMembership
 pub enum Own {
-    /// Nothing.
     Nothing,
     /// A learner that never started.
     Unstarted,
     /// A member that had started, and whose data is lost.
     Wiped {
-        /// Whether it is a learner.
+        #[serde(rename = "learner")]
+        // RENAME: is_learner
         learner: bool,
         /// Whether it has followed the current leader, which then still counts its old log as present. `None` if unknown.
+        #[serde(rename = "followed")]
+        // RENAME: followed_leader
         followed: Option<bool>,
         /// Whether it had 90 % of the leader's current log. `None` if unknown, or too close to tell.
         in_sync: Option<bool>,
@@ -53,6 +73,7 @@ pub enum Own {
 
 /// kubeadm's timeouts for a join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// RENAME: JoinTimeouts
 pub struct Limits {
     /// How long each call to etcd is retried.
     pub etcd_api_call: Duration,
@@ -75,57 +96,59 @@ impl Default for Limits {
 
 impl fmt::Display for Before {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} voter{}",
-            self.voters,
-            if self.voters == 1 { "" } else { "s" }
-        )?;
+        let plural = if self.voters == 1 { "" } else { "s" };
+        write!(f, "{} voter{plural}", self.voters)?;
         if self.down > 0 {
             write!(f, ", {} down", self.down)?;
         }
         if self.stale > 0 {
             write!(f, ", {} stale learner, limit {}", self.stale, self.limit)?;
         }
-        match self.own {
-            Own::Nothing => {}
-            Own::Unstarted => write!(f, ", an unnamed learner left by the joining node")?,
-            Own::Wiped {
-                learner,
-                followed,
-                in_sync,
-            } => {
-                let word = |known: Option<bool>, yes: &'static str, no: &'static str| {
-                    known.map_or("", |is| if is { yes } else { no })
-                };
-                write!(
-                    f,
-                    ", a {} left by the joining node whose data is lost{}{}",
-                    if learner { "named learner" } else { "voter" },
-                    word(
-                        followed,
-                        ", known to the leader",
-                        ", from an earlier leader's term"
-                    ),
-                    word(in_sync.filter(|_| learner), ", in sync", ", behind"),
-                )?;
-            }
+
+        if let Some(membership) = self.own.describe() {
+            write!(f, ", {membership}")?;
         }
         if self.no_space {
             write!(f, ", alarm NOSPACE")?;
         }
+
         if self.joiners > 1 {
-            write!(
-                f,
-                ", {} join {}",
-                self.joiners,
-                if self.at_once {
-                    "in parallel"
-                } else {
-                    "one after the other"
-                }
-            )?;
+            let order = if self.at_once {
+                "in parallel"
+            } else {
+                "one after the other"
+            };
+            write!(f, ", {} join {order}", self.joiners)?;
         }
         Ok(())
+    }
+}
+
+impl Own {
+    fn describe(self) -> Option<String> {
+        match self {
+            Self::Nothing => None,
+            Self::Unstarted => Some("an unnamed learner left by the joining node".to_owned()),
+            Self::Wiped {
+                learner: is_learner,
+                followed: followed_leader,
+                in_sync,
+            } => {
+                let member = if is_learner { "named learner" } else { "voter" };
+                let term = match followed_leader {
+                    Some(true) => ", known to the leader",
+                    Some(false) => ", from an earlier leader's term",
+                    None => "",
+                };
+                let progress = match in_sync {
+                    Some(true) if is_learner => ", in sync",
+                    Some(false) if is_learner => ", behind",
+                    _ => "",
+                };
+                Some(format!(
+                    "a {member} left by the joining node whose data is lost{term}{progress}"
+                ))
+            }
+        }
     }
 }

@@ -25,10 +25,11 @@ impl Role {
     }
 
     /// The role for a label's value or a part of a name.
-    pub fn of(word: &str) -> Option<Self> {
+    // RENAME: from_name
+    pub fn of(name: &str) -> Option<Self> {
         [Self::ControlPlane, Self::Worker, Self::Etcd]
             .into_iter()
-            .find(|role| role.as_str() == word)
+            .find(|role| role.as_str() == name)
     }
 }
 
@@ -38,12 +39,13 @@ impl Role {
 pub enum NodeChange {
     /// joinder lost its agent on the node: nothing is known of the node until its next sample.
     AgentLost {
-        /// Why.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: String,
     },
     /// The workflow stops the node's etcd member.
     EtcdStopped {
-        /// When it was told to stop.
+        /// When stopping it began.
         began: Stamp,
     },
     /// The workflow starts the member again.

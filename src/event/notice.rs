@@ -3,7 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::MemberId;
-pub use crate::event::upstream::etcd::LogMessage as EtcdWord;
+use super::upstream::etcd::LogMessage;
+
+// RENAME: EtcdLogMessage
+pub type EtcdWord = LogMessage;
 
 /// Something that happened in a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,18 +17,21 @@ pub enum Notice {
         /// `etcd`, `kube-apiserver`, `kubelet`.
         component: String,
         /// How often it has started since the agent has been watching.
+        #[serde(rename = "times")]
+        // RENAME: start_count
         times: u32,
     },
     /// The kubelet requested its certificate, or was refused.
     CertificateRequest {
         /// The kubelet's log message.
+        #[serde(rename = "said")]
+        // RENAME: message
         said: String,
     },
     /// The kubelet has its client certificate.
     KubeletCertificate,
     /// The Node object exists.
     NodeRegistered,
-    /// The Node object is Ready.
     NodeReady,
     /// etcd's manifest was written.
     InitialCluster {
@@ -37,23 +43,25 @@ pub enum Notice {
     },
     /// The hash of a member's data up to a revision (etcd's `HashKV`).
     DataHash {
-        /// The member.
         member: MemberId,
         /// The last revision that is included.
         revision: u64,
         /// The compacted revision: hashes can only be compared if this is the same.
+        #[serde(rename = "compacted")]
+        // RENAME: compact_revision
         compacted: u64,
-        /// The hash.
         hash: u32,
     },
     /// A voter that answers did not give the hash of its data.
     NoDataHash {
-        /// Why.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: String,
     },
     /// A line of etcd's log, with etcd's own time.
     EtcdLog {
-        /// What it reports.
+        #[serde(rename = "word")]
+        // RENAME: message
         word: EtcdWord,
         /// The member it is about; the node's own if it names none.
         member: Option<MemberId>,

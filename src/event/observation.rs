@@ -15,6 +15,20 @@ use crate::sys::clock::Stamp;
 #[serde(into = "String", try_from = "String")]
 pub struct MemberId(pub u64);
 
+impl MemberId {
+    /// What etcd reports where there is no id, such as for the leader during an election.
+    pub const NONE: Self = Self(0);
+
+    /// How a member is called in messages: by its name, or by this id while the name is empty.
+    pub(crate) fn label(self, name: &str) -> String {
+        if name.is_empty() {
+            self.to_string()
+        } else {
+            name.to_owned()
+        }
+    }
+}
+
 impl fmt::Display for MemberId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:x}", self.0)
@@ -44,23 +58,24 @@ impl FromStr for MemberId {
 /// An entry of etcd's member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Member {
-    /// Its id.
     pub id: MemberId,
     /// Its name; empty until it has started and published itself.
     pub name: String,
-    /// Its peer URLs.
     pub peer_urls: Vec<String>,
-    /// Whether it is a learner.
+    #[serde(rename = "learner")]
+    // RENAME: is_learner
     pub learner: bool,
 }
 
 impl Member {
     /// Whether it has started and published its name.
+    // RENAME: has_started
     pub fn started(&self) -> bool {
         !self.name.is_empty()
     }
 
     /// Whether one of its peer URLs has this address.
+    // RENAME: has_address
     pub fn is_at(&self, address: Ipv4Addr) -> bool {
         self.peer_urls
             .iter()
@@ -69,6 +84,7 @@ impl Member {
 
     /// A node's member in a list: by its peer address, because a member can have any name. If no member has that address, by the name
     /// of the node's container.
+    // RENAME: find_for_node
     pub fn of_node<'a>(members: &'a [Self], node: &str, address: Ipv4Addr) -> Option<&'a Self> {
         members
             .iter()
@@ -78,29 +94,25 @@ impl Member {
 
     /// Its name, or its id while it has none.
     pub fn label(&self) -> String {
-        if self.started() {
-            self.name.clone()
-        } else {
-            self.id.to_string()
-        }
+        self.id.label(&self.name)
+    }
+
+    /// `cp-2 (learner, not started)`.
+    fn describe(&self) -> String {
+        let kind = if self.learner { "learner" } else { "voter" };
+        let state = if self.started() { "" } else { ", not started" };
+        format!("{} ({kind}{state})", self.label())
     }
 }
 
 /// A member list as text: `cp-1 (voter), cp-2 (learner, not started)`.
-pub fn describe_members(list: &[Member]) -> String {
-    let one = |member: &Member| {
-        let kind = if member.learner { "learner" } else { "voter" };
-        let state = if member.started() {
-            ""
-        } else {
-            ", not started"
-        };
-        format!("{} ({kind}{state})", member.label())
-    };
-    list.iter().map(one).collect::<Vec<_>>().join(", ")
+pub fn describe_members(members: &[Member]) -> String {
+    let descriptions: Vec<String> = members.iter().map(Member::describe).collect();
+    descriptions.join(", ")
 }
 
 /// The address in `https://10.213.0.2:2380`, or in `10.213.0.2:2379`.
+// RENAME: parse_address
 pub fn address_of(url: &str) -> Option<Ipv4Addr> {
     let host = url.split_once("://").map_or(url, |(_, host)| host);
     host.split([':', '/']).next()?.parse().ok()
@@ -113,27 +125,47 @@ pub struct MemberStatus {
     pub id: MemberId,
     /// Its cluster's id, hexadecimal like member ids; 0 if the event lacks it.
     #[serde(default)]
+    #[serde(rename = "cluster")]
+    // RENAME: cluster_id
     pub cluster: MemberId,
     /// The member that it considers the leader; 0 if none.
     pub leader: MemberId,
     /// Raft term.
     pub term: u64,
-    /// Raft index.
+    #[serde(rename = "index")]
+    // RENAME: raft_index
     pub index: u64,
     /// Size of its database on disk in bytes.
     pub db_size: u64,
     /// Whether it considers itself a learner.
+    #[serde(rename = "learner")]
+    // RENAME: is_learner
     pub learner: bool,
-    /// etcd's version.
     pub version: String,
     /// Alarms and other errors that it reports.
     pub errors: Vec<String>,
+}
+
+impl MemberStatus {
+    pub fn knows_leader(&self) -> bool {
+        self.leader != MemberId::NONE
+    }
+
+    /// Whether both name the same member in the same role, with the same leader and term.
+    pub(crate) fn has_same_raft_role(&self, other: &Self) -> bool {
+        self.id == other.id
+            && self.leader == other.leader
+            && self.term == other.term
+            && self.learner == other.learner
+    }
 }
 
 /// A sample of a node's etcd member, taken inside the node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EtcdSample {
     /// When the answer arrived.
+    #[serde(rename = "seen")]
+    // RENAME: observed_at
     pub seen: Stamp,
     /// The member list as this member holds it; `None` if it gave none (learners refuse to).
     pub members: Option<Vec<Member>>,
@@ -142,36 +174,42 @@ pub struct EtcdSample {
     /// Why the list or the status is missing.
     pub error: Option<String>,
     /// Milliseconds since this member last returned its list, which is when new entries can have appeared. `None` for its first list.
+    #[serde(rename = "gap_ms")]
+    // RENAME: ms_since_last_list
     pub gap_ms: Option<u64>,
     /// Number of samples since the last published one, including this one. Samples that repeat the last one are counted, not published.
+    #[serde(rename = "looks")]
+    // RENAME: samples_taken
     pub looks: u64,
     /// Number of samples since then that could not start in time because an answer was late.
+    #[serde(rename = "missed")]
+    // RENAME: samples_missed
     pub missed: u64,
 }
 
 impl EtcdSample {
-    /// Whether `self` shows a reader something new after `before`. Changed indexes and sizes alone do not count.
-    pub fn differs(&self, before: &Self) -> bool {
-        let essence = |s: &Self| {
-            s.status.as_ref().map(|t| {
-                (
-                    t.id,
-                    t.leader,
-                    t.term,
-                    t.learner,
-                    t.version.clone(),
-                    t.errors.clone(),
-                )
-            })
+    /// Whether this shows a reader something new. Changed indexes and sizes alone do not count.
+    // RENAME: differs_from
+    pub fn differs(&self, previous: &Self) -> bool {
+        let has_same_status = match (&self.status, &previous.status) {
+            (Some(new), Some(old)) => {
+                new.has_same_raft_role(old)
+                    && new.version == old.version
+                    && new.errors == old.errors
+            }
+            (None, None) => true,
+            _ => false,
         };
-        self.members != before.members
-            || essence(self) != essence(before)
-            || self.error.is_some() != before.error.is_some()
+
+        !has_same_status
+            || self.members != previous.members
+            || self.error.is_some() != previous.error.is_some()
     }
 }
 
 /// Resource usage of a component. Counters start with the component; the other values are current.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+// RENAME: ResourceUsage
 pub struct Usage {
     /// CPU time in microseconds.
     pub cpu_us: u64,
@@ -185,7 +223,7 @@ pub struct Usage {
     /// Memory without inactive page cache (the kubelet's working set), in bytes; 0 if the kernel does not report it.
     #[serde(default)]
     pub working_set: u64,
-    /// Bytes read from and written to disks.
+    /// Bytes read from disks.
     #[serde(default)]
     pub io_read: u64,
     /// Bytes written to disks.
@@ -208,8 +246,12 @@ pub struct EtcdMetrics {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_active_peers: bool,
     /// Bytes sent to peers (`etcd_network_peer_sent_bytes_total`, summed).
+    #[serde(rename = "peer_sent")]
+    // RENAME: peer_sent_bytes
     pub peer_sent: u64,
     /// Bytes received from peers (`etcd_network_peer_received_bytes_total`, summed).
+    #[serde(rename = "peer_received")]
+    // RENAME: peer_received_bytes
     pub peer_received: u64,
     /// 99th percentile of the WAL fsync durations in seconds, as the upper limit of the histogram's bucket
     /// (`etcd_disk_wal_fsync_duration_seconds`); `None` before the first fsync.
@@ -238,9 +280,8 @@ mod tests {
         );
     }
 
-    #[test]
-    fn a_growing_index_is_nothing_new_but_a_promotion_is() {
-        let sample = |index, learner| EtcdSample {
+    fn sample(index: u64, learner: bool) -> EtcdSample {
+        EtcdSample {
             seen: Stamp::now(),
             members: None,
             status: Some(MemberStatus {
@@ -252,7 +293,11 @@ mod tests {
             gap_ms: None,
             looks: 1,
             missed: 0,
-        };
+        }
+    }
+
+    #[test]
+    fn a_growing_index_is_nothing_new_but_a_promotion_is() {
         assert!(!sample(2, true).differs(&sample(1, true)));
         assert!(sample(2, false).differs(&sample(2, true)));
     }

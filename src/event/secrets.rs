@@ -2,12 +2,13 @@
 
 use serde_json::Value;
 
-use super::types::{CasePlan, Entry, Event};
+use super::{CasePlan, Entry, Event};
 use crate::sys::secret::{self, MASK};
 
 impl Entry {
     /// The entry without secrets. Those that a case names at its start are masked in later entries too, also where they have no name.
     #[must_use]
+    // RENAME: mask_secrets
     pub fn masked(self) -> Self {
         if let Event::CaseStarted { vars, choice, .. } = &self.event {
             for (name, value) in vars.iter().chain(choice) {

@@ -2,35 +2,33 @@
 
 use std::time::Duration;
 
-use crate::sys::clock::human;
 use serde::{Deserialize, Serialize};
+
+use crate::sys::clock::human;
 
 /// How a task ended, before policies such as `ignoreError` are applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "is", rename_all = "kebab-case")]
 pub enum Outcome {
-    /// It succeeded.
     Passed,
-    /// It failed.
     Failed {
-        /// The reason, root cause first.
+        /// The root cause comes first.
         reason: String,
     },
     /// It could not be started.
     NotStarted {
-        /// Why.
         reason: String,
     },
     /// Its timeout expired.
     TimedOut {
-        /// The timeout.
+        #[serde(rename = "limit")]
+        // RENAME: timeout
         limit: Duration,
     },
     /// A signal, or another task's failure, stopped it.
     Stopped,
     /// It was not run.
     Skipped {
-        /// Why.
         reason: String,
     },
 }
@@ -45,7 +43,6 @@ impl Outcome {
         }
     }
 
-    /// Whether it passed.
     pub fn passed(&self) -> bool {
         matches!(self, Self::Passed)
     }
@@ -56,7 +53,6 @@ impl Outcome {
 pub struct StepFailure {
     /// The node, if kubeadm failed on one.
     pub node: Option<String>,
-    /// The error.
     pub reason: String,
 }
 
@@ -66,21 +62,22 @@ pub struct StepFailure {
 pub enum Verdict {
     /// It does not apply here, such as an expectation of kubeadm in a cluster without kubeadm.
     NotApplicable,
-    /// It holds.
     Pass,
     /// It failed in exactly the way that is listed as known for this version.
+    #[serde(rename = "known")]
+    // RENAME: KnownFailure
     Known,
     /// It could not be observed, or the measurements were too noisy.
     #[serde(alias = "undecided")]
     Inconclusive,
-    /// It does not hold.
     Fail,
 }
 
 impl Verdict {
-    /// Inconclusive if it neither certainly fails nor certainly passes.
-    pub fn of(fails: bool, passes: bool) -> Self {
-        match (fails, passes) {
+    /// Inconclusive if neither is certain.
+    // RENAME: from_certainty
+    pub fn of(certainly_fails: bool, certainly_passes: bool) -> Self {
+        match (certainly_fails, certainly_passes) {
             (true, _) => Self::Fail,
             (false, true) => Self::Pass,
             (false, false) => Self::Inconclusive,
@@ -93,11 +90,14 @@ impl Verdict {
 pub struct Judgement {
     /// The expectation's key, `members` or `promotion joinder-control-plane-2`.
     pub name: String,
-    /// The verdict.
     pub verdict: Verdict,
     /// What was expected, in words.
+    #[serde(rename = "wanted")]
+    // RENAME: expected
     pub wanted: String,
     /// What was seen, in words.
+    #[serde(rename = "saw")]
+    // RENAME: actual
     pub saw: String,
     /// Numbers of the events that show it.
     pub evidence: Vec<u64>,
@@ -106,6 +106,7 @@ pub struct Judgement {
 impl Judgement {
     /// The verdict on an invariant in a record of joinder 0.2.0 or older: what such a record lacks is not applicable.
     #[must_use]
+    // RENAME: adjust_for_old_record
     pub fn of_old_record(self) -> Self {
         if self.verdict == Verdict::Inconclusive {
             Self {

@@ -1,74 +1,116 @@
 //! How writers number their writes, so that a reader can identify each write by its value.
 //!
-//! The number determines the key: most writes go to a key of their own, some to registers that all writers share.
+//! The number determines the key: most writes go to a unique key, some to registers that all writers share.
 //! Numbers are assigned in the order in which calls begin, and never reused in a run.
 
 /// Registers shared by all writers of etcd.
+// RENAME: REGISTER_COUNT
 pub const REGISTERS: u64 = 4;
 /// Every fifth write goes to a register.
-const SHARED: u64 = 5;
+const REGISTER_WRITE_INTERVAL: u64 = 5;
 /// Maximum number of concurrent calls of one client.
+// RENAME: MAX_CALLS_IN_FLIGHT
 pub const IN_FLIGHT: u64 = 64;
 /// Number of writers that a register's values can distinguish; a cluster has far fewer nodes.
-const WRITERS: u64 = 1_000;
+const MAX_WRITERS: u64 = 1_000;
 
-/// The key and the value of a write.
+const REGISTER_PREFIX: &str = "register/";
+const UNIQUE_KEY_PREFIX: &str = "own/";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: PlannedWrite
 pub struct Write {
     /// The key, without the run's prefix.
     pub key: String,
-    /// The value.
     pub value: u64,
 }
 
-/// The `n`th write of the writer on `node`; `index` is the writer's number.
-pub fn write(node: &str, index: u64, n: u64) -> Write {
-    if n.is_multiple_of(SHARED) {
-        return Write {
-            key: register(n / SHARED),
-            value: n * WRITERS + index % WRITERS,
-        };
-    }
-    Write {
-        key: format!("{}{n}", own(node)),
-        value: n,
+/// The write that a register's value came from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WriteOrigin {
+    pub writer: u64,
+    pub number: u64,
+}
+
+/// A key that is written only once, such as `own/cp-2/11`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UniqueKey<'a> {
+    /// What all unique keys of its writer begin with: `own/cp-2/`.
+    pub prefix: &'a str,
+    /// The number of the write; 0 if the key does not end in a number.
+    pub number: u64,
+}
+
+impl<'a> UniqueKey<'a> {
+    /// `None` for other keys, such as those of registers.
+    pub fn parse(key: &'a str) -> Option<Self> {
+        if !key.starts_with(UNIQUE_KEY_PREFIX) {
+            return None;
+        }
+
+        let (prefix, number) = key.split_at(key.rfind('/')? + 1);
+        Some(Self {
+            prefix,
+            number: number.parse().unwrap_or(0),
+        })
     }
 }
 
-/// The key of a register; `n` is taken modulo the number of registers.
-pub fn register(n: u64) -> String {
-    format!("register/{}", n % REGISTERS)
+/// The key and value of a write of the writer on `node`.
+// RENAME: plan_write
+pub fn write(node: &str, writer: u64, number: u64) -> Write {
+    if number.is_multiple_of(REGISTER_WRITE_INTERVAL) {
+        Write {
+            key: register(number / REGISTER_WRITE_INTERVAL),
+            value: number * MAX_WRITERS + writer % MAX_WRITERS,
+        }
+    } else {
+        Write {
+            key: format!("{}{number}", own(node)),
+            value: number,
+        }
+    }
 }
 
-/// The prefix of a writer's own keys.
+/// The key of a register; `index` is taken modulo the number of registers.
+// RENAME: register_key
+pub fn register(index: u64) -> String {
+    format!("{REGISTER_PREFIX}{}", index % REGISTERS)
+}
+
+// RENAME: unique_key_prefix
 pub fn own(node: &str) -> String {
-    format!("own/{node}/")
+    format!("{UNIQUE_KEY_PREFIX}{node}/")
 }
 
-/// Whether this is a register's key.
 pub fn is_register(key: &str) -> bool {
-    key.starts_with("register/")
+    key.starts_with(REGISTER_PREFIX)
 }
 
-/// The writer and the write number that a register's value came from.
-pub fn origin(value: u64) -> (u64, u64) {
-    (value % WRITERS, value / WRITERS)
+pub fn origin_of(register_value: u64) -> WriteOrigin {
+    WriteOrigin {
+        writer: register_value % MAX_WRITERS,
+        number: register_value / MAX_WRITERS,
+    }
 }
 
 /// A value as it is stored: its number, padded to `size` bytes.
+// RENAME: encode_value
 pub fn stored(value: u64, size: usize) -> String {
-    let mut text = format!("{value} ");
-    text.extend(std::iter::repeat_n('.', size.saturating_sub(text.len())));
-    text
+    let number = format!("{value} ");
+    let padding = ".".repeat(size.saturating_sub(number.len()));
+    number + &padding
 }
 
 /// The number in a stored value; `None` if joinder did not write it.
-pub fn read(stored: &[u8]) -> Option<u64> {
-    let end = stored
+// RENAME: decode_value
+pub fn read(bytes: &[u8]) -> Option<u64> {
+    let digit_count = bytes
         .iter()
-        .position(|byte| !byte.is_ascii_digit())
-        .unwrap_or(stored.len());
-    std::str::from_utf8(&stored[..end]).ok()?.parse().ok()
+        .take_while(|byte| byte.is_ascii_digit())
+        .count();
+    let digits = std::str::from_utf8(&bytes[..digit_count]).ok()?;
+    digits.parse().ok()
 }
 
 #[cfg(test)]
@@ -98,7 +140,13 @@ mod tests {
                 value: 10_002
             }
         );
-        assert_eq!(origin(10_002), (2, 10));
+        assert_eq!(
+            origin_of(10_002),
+            WriteOrigin {
+                writer: 2,
+                number: 10
+            }
+        );
         assert_eq!(
             write("cp-2", 2, 11),
             Write {
@@ -109,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_stored_is_as_long_as_wanted_and_can_be_read() {
+    fn a_value_is_padded_to_its_size_and_can_be_decoded() {
         assert_eq!(stored(7, 5), "7 ...");
         assert_eq!(stored(123_456, 2), "123456 ");
         for (text, value) in [

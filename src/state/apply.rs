@@ -1,400 +1,449 @@
 //! Applies events to the state of a cluster.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use super::joins::Explained;
-use super::members::FIRST_LIST;
-use super::{ClusterState, Down, KubeadmRun, LeaderTerm, Sight, Step, Stretch, learner_slot};
+use super::faults::FaultKey;
+use super::join_tracker::FinishedJoin;
+use super::members::SAMPLE_INTERVAL;
+use super::{ClusterState, Downtime, LeaderTerm, Sight, Step, Stretch, learner_slot};
 use crate::event::{
-    Entry, EtcdSample, Event, FaultMoment, MemberId, Moment, NodeChange, Notice, Op, Role, Work,
+    ClientCall, Entry, EtcdSample, Event, FaultMoment, MemberId, Moment, NodeChange, Notice, Op,
+    Role, Work,
 };
 use crate::sys::clock::Stamp;
-
-/// Lines of kubeadm that are kept of each node; a join writes about 500.
-const LINES: usize = 4_000;
 
 impl ClusterState {
     /// Applies an event; returns the events that follow from it.
     pub fn apply(&mut self, entry: &Entry) -> Vec<Event> {
-        let mut follow = Vec::new();
-        self.node_event(entry);
-        self.track_init(entry);
-        self.track_interruptions(entry);
-        match &entry.event {
-            Event::CaseStarted { plan, .. } => self.patience = plan.patience,
-            Event::Etcd { node, sample } => follow.extend(self.sample(entry.seq, node, sample)),
-            Event::Metrics {
-                node,
-                seen,
-                metrics,
-            } => {
-                self.measures.metrics(node, *seen, metrics);
-                follow.extend(self.metrics(entry.seq, node, *seen, metrics));
-            }
-            Event::Used {
-                node,
-                component,
-                seen,
-                usage,
-            } => {
-                self.node(node).lost = None;
-                self.measures.used(node, component, *seen, usage);
-            }
-            Event::Called { call } => {
-                self.history.called(entry.seq, call);
-                if call.op == Op::Write {
-                    if call.node.is_empty() {
-                        &mut self.api_silence
-                    } else {
-                        &mut self.silence
-                    }
-                    .called(call);
-                }
-                self.clients
-                    .entry(call.client.clone())
-                    .or_default()
-                    .called(call);
-            }
-            Event::Span {
-                node,
-                span,
-                began,
-                took,
-            } => {
-                let span = Stretch {
-                    kind: *span,
-                    began: *began,
-                    took: *took,
-                };
-                self.node(node).spans.push((span, entry.seq));
-            }
-            // in a recording, samples that led to this event may be missing
-            Event::Member {
-                id,
-                name,
-                moment,
-                seen,
-            } => {
-                let life = self.lives.entry(*id).or_default();
-                if !name.is_empty() {
-                    life.name.clone_from(name);
-                    life.node.get_or_insert_with(|| name.clone());
-                }
-                life.moments.entry(*moment).or_insert(Sight {
-                    at: *seen,
-                    unsure: FIRST_LIST,
-                    seq: entry.seq,
-                });
-            }
-            Event::Worked {
-                work, began, took, ..
-            } if work.is_of_cluster() => {
-                self.works.push((*work, *began, *took));
-                if *work == Work::Delete {
-                    self.nodes.values_mut().for_each(|node| node.gone = true);
-                }
-            }
-            Event::Restored {} => {
-                let backup = self
-                    .works
-                    .iter()
-                    .rfind(|(work, ..)| *work == Work::Backup)
-                    .map_or(entry.at, |(_, began, _)| *began);
-                self.history.restored(backup, entry.at);
-            }
-            Event::Proxied { node, call } => self.faults.proxied(entry.seq, node, call),
-            Event::NodeChanged { node, change } => match change {
-                NodeChange::AgentLost { why } => self.lose(node, why),
-                NodeChange::Removed => self.gone(node),
-                NodeChange::EtcdStopped { began } => {
-                    self.downs.push(Down {
-                        node: node.clone(),
-                        from: *began,
-                        told_back: None,
-                        back: None,
-                        fault: None,
-                    });
-                }
-                NodeChange::EtcdStarted => {
-                    for down in self
-                        .downs
-                        .iter_mut()
-                        .filter(|down| down.node == *node && down.fault.is_none())
-                    {
-                        down.told_back.get_or_insert(entry.at);
-                    }
-                }
-            },
-            Event::Fault {
-                index,
-                id,
-                what,
-                moment,
-                ..
-            } => {
-                self.faults.fault((*index, id, what), moment, entry.at);
-                self.fault(&(*index, id.clone()), moment, entry.at);
-            }
-            _ => {}
+        self.now = entry.at;
+        if entry.event.begins_cluster() {
+            self.forget_leader();
         }
-        if let Some(explained) = self.under_way.apply(entry, &self.lives) {
-            follow.extend(self.explain(&explained));
+
+        self.apply_cluster_event(entry);
+        self.apply_node_event(entry);
+        self.apply_kubeadm_event(entry);
+        let mut derived_events = self.apply_etcd_event(entry);
+
+        if let Some(join) = self.join_tracker.apply(entry, &self.lives) {
+            derived_events.extend(self.report_join(&join));
         }
-        follow
+        derived_events
     }
 
-    /// The time spans of joins whose nodes were never seen Ready; called when the nodes are no longer watched.
-    pub(crate) fn open_joins(&mut self) -> Vec<Event> {
-        let open = self.under_way.rest();
-        open.iter()
-            .flat_map(|explained| self.explain(explained))
+    /// The spans of joins whose nodes were never seen Ready; called when the nodes are no longer watched.
+    pub(crate) fn finish_open_joins(&mut self) -> Vec<Event> {
+        let joins = self.join_tracker.finish_succeeded_joins();
+        joins
+            .iter()
+            .flat_map(|join| self.report_join(join))
             .collect()
     }
 
-    /// The span of the whole join comes last, so that a reader that sees it has all spans of the node.
-    fn explain(&self, (node, stretches): &Explained) -> Vec<Event> {
-        let span = |stretch: &Stretch| Event::Span {
-            node: node.clone(),
-            span: stretch.kind,
-            began: stretch.began,
-            took: stretch.took,
-        };
-        let notes = learner_slot::holders(&self.lives, node, stretches)
-            .into_iter()
-            .map(|text| Event::Note { text });
-        stretches.iter().map(span).chain(notes).collect()
+    /// Records that joinder has no access to a node any more.
+    // RENAME: mark_lost
+    pub fn lose(&mut self, name: &str, reason: &str) {
+        let node = self.node_mut(name);
+        node.last_list = None;
+        node.lost_reason = Some(reason.to_owned());
     }
 
-    fn track_init(&mut self, entry: &Entry) {
+    fn apply_cluster_event(&mut self, entry: &Entry) {
         match &entry.event {
+            Event::CaseStarted { plan, .. } => self.patience = plan.patience,
             Event::Worked {
-                work: Work::Init, ..
-            } => self.initialized = Some(entry.at),
+                work: operation,
+                on: target,
+                began,
+                took: duration,
+            } => self.record_operation(*operation, target, *began, *duration),
             Event::Inspected {
                 after: Work::Init,
                 inspection,
                 ..
-            } => self.first_control_plane = Some(Arc::new(inspection.clone())),
-            _ => {}
-        }
-    }
-
-    fn track_interruptions(&mut self, entry: &Entry) {
-        let Event::Fault { id, moment, .. } = &entry.event else {
-            return;
-        };
-        match moment {
-            FaultMoment::Done {
-                interrupts: true, ..
-            } => drop(self.interruptions.insert(id.clone())),
-            FaultMoment::Healed if self.interruptions.remove(id) => {
-                self.interrupted_until = Some(entry.at)
-            }
-            _ => {}
-        }
-    }
-
-    /// Records which members a fault takes down, and when it lets them recover.
-    fn fault(&mut self, fault: &(usize, String), moment: &FaultMoment, at: Stamp) {
-        match moment {
-            FaultMoment::Done {
-                began, down, lasts, ..
             } => {
-                let told_back = (!lasts).then_some(at);
-                self.downs.extend(down.iter().map(|node| Down {
-                    node: node.clone(),
-                    from: *began,
-                    told_back,
-                    back: None,
-                    fault: Some(fault.clone()),
-                }));
+                self.first_control_plane = Some(Arc::new(inspection.clone()));
             }
-            FaultMoment::Healed => {
-                for down in self
-                    .downs
-                    .iter_mut()
-                    .filter(|down| down.fault.as_ref() == Some(fault))
-                {
-                    down.told_back.get_or_insert(at);
-                }
+            Event::Restored {} => self.record_restore(),
+            Event::Called { call } => self.record_client_call(entry.seq, call),
+            Event::Fault {
+                index: task_index,
+                id,
+                what: description,
+                moment: status,
+                ..
+            } => {
+                let fault = FaultKey {
+                    task_index: *task_index,
+                    id: id.clone(),
+                };
+                self.faults
+                    .record_status(&fault, description, status, entry.at);
+                self.track_active_faults(id, status);
+                self.track_fault_downtimes(&fault, status);
             }
             _ => {}
         }
     }
 
-    /// joinder cannot look into this node any more.
-    pub fn lose(&mut self, node: &str, why: &str) {
-        let node = self.node(node);
-        (node.last_list, node.lost) = (None, Some(why.to_owned()));
-    }
-
-    /// This node is removed; what its member did is kept.
-    fn gone(&mut self, node: &str) {
-        self.measures.gone(node);
-        let node = self.node(node);
-        (node.last_list, node.last, node.lost, node.gone) = (None, None, None, true);
-    }
-
-    /// Applies what an event says about a node.
-    fn node_event(&mut self, entry: &Entry) {
-        self.now = entry.at;
-        if entry.event.begins_cluster() {
-            self.leaders.clear();
-            self.terms.extend(self.terms.last().map(|_| LeaderTerm {
-                from: entry.at,
-                leader: MemberId(0),
-                term: 0,
-            }));
-        }
+    fn apply_node_event(&mut self, entry: &Entry) {
         match &entry.event {
             Event::NodeUp {
                 node,
                 address,
                 role,
             } => {
-                let node = self.node(node);
-                node.replace(*address, entry.at);
+                let node = self.node_mut(node);
+                node.replace_container(*address, entry.at);
                 node.has_member |= role.is_some_and(Role::has_member);
             }
-            Event::Etcd { node, sample } => self.said(node, sample, entry.seq),
-            Event::KubeadmStarted { node, argv } => {
-                let command = argv.get(1).map_or("", String::as_str);
-                self.has_kubeadm = true;
-                let node = self.node(node);
-                node.joining = command == "join";
-                node.kubeadm.push(KubeadmRun::new(
-                    if command.is_empty() {
-                        "kubeadm"
-                    } else {
-                        command
-                    },
-                    entry.at,
-                ));
-                node.moments
-                    .push((Step::KubeadmStarted, entry.at, entry.seq));
-                self.joins += usize::from(command == "join");
-                if command == "reset" {
-                    self.disturbed = Some(entry.at);
-                }
-            }
-            Event::KubeadmPhase { node, seen, phase } => {
-                if let Some(run) = self.node(node).kubeadm.last_mut() {
-                    run.phases.push((phase.clone(), *seen));
-                }
-            }
-            Event::KubeadmLine { node, seen, line } => {
-                let node = self.node(node);
-                if let Some(run) = node.kubeadm.last_mut() {
-                    run.line(*seen, line);
-                }
-                if node.lines.len() == LINES {
-                    node.lines_dropped = node.lines.pop_front().map(|(seen, _)| seen);
-                }
-                node.lines.push_back((*seen, line.clone()));
-            }
-            Event::Proxied { node, call }
-                if call.method == "MemberAdd" && call.answered.is_some_and(|code| code != 0) =>
-            {
-                if let Some(run) = self
-                    .node(node)
-                    .kubeadm
-                    .last_mut()
-                    .filter(|run| run.ended.is_none())
-                {
-                    run.add_was_refused = true;
-                }
-            }
-            Event::KubeadmFinished {
+            Event::NodeChanged { node, change } => self.apply_node_change(node, change),
+            Event::Noticed {
                 node,
-                code,
-                error,
-                took,
-                ..
+                seen: observed_at,
+                notice,
+            } => self.apply_notice(entry.seq, node, *observed_at, notice),
+            Event::Used {
+                node,
+                component,
+                seen: observed_at,
+                usage,
             } => {
-                let node = self.node(node);
-                node.moments
-                    .push((Step::KubeadmFinished, entry.at, entry.seq));
-                if let Some(run) = node.kubeadm.last_mut() {
-                    (run.ended, run.code, run.took, run.seq) =
-                        (Some(entry.at), *code, *took, entry.seq);
-                    run.error.clone_from(error);
-                    if run.passed() {
-                        run.tail.clear();
-                    }
-                }
-                if std::mem::take(&mut node.joining) {
-                    node.joined = Some(entry.at);
-                }
+                self.node_mut(node).lost_reason = None;
+                self.measures.used(node, component, *observed_at, usage);
             }
-            Event::Member {
-                moment: Moment::Announced | Moment::Promoted,
-                ..
-            } if !self.has_kubeadm => self.joins += 1,
-            Event::Fault { id, moment, .. } => {
-                match moment {
-                    FaultMoment::Done { .. } | FaultMoment::Injected { .. } => {
-                        drop(self.at_work.insert(id.clone()))
-                    }
-                    FaultMoment::Healed => drop(self.at_work.remove(id)),
-                    _ => return,
-                }
-                self.disturbed = Some(entry.at);
-            }
-            Event::Worked {
-                work,
-                on,
+            Event::Span {
+                node,
+                span: kind,
                 began,
-                took,
-            } if !work.is_of_cluster() => {
-                let node = self.node(on);
-                node.works.push((*work, *began, *took));
-                if *work == Work::CreateNode {
-                    node.made = Some(entry.at);
-                }
-            }
-            Event::Noticed {
-                node,
-                seen,
-                notice: Notice::EtcdLog { word, .. },
-            } => self.node(node).etcd_says(*word, *seen),
-            Event::Noticed {
-                node,
-                seen,
-                notice: Notice::ProcessStarted { component, times },
-            } if component == "etcd" => {
-                self.node(node).etcd_runs = Some(*seen);
-                if *times > 1 {
-                    self.disturbed = Some(*seen);
-                }
-            }
-            Event::Noticed { node, seen, notice } => {
-                let step = match notice {
-                    Notice::KubeletCertificate => Step::KubeletCertificate,
-                    Notice::NodeRegistered => Step::Registered,
-                    Notice::NodeReady => Step::Ready,
-                    _ => return,
+                took: duration,
+            } => {
+                let span = Stretch {
+                    kind: *kind,
+                    began: *began,
+                    took: *duration,
                 };
-                self.node(node).moments.push((step, *seen, entry.seq));
+                self.node_mut(node).spans.push((span, entry.seq));
             }
             _ => {}
         }
     }
 
-    fn said(&mut self, node: &str, sample: &EtcdSample, seq: u64) {
-        // an election follows either way
-        if self.node(node).said(sample, seq) {
-            self.disturbed = Some(sample.seen);
+    fn apply_kubeadm_event(&mut self, entry: &Entry) {
+        match &entry.event {
+            Event::KubeadmStarted { node, argv } => self.start_kubeadm(entry.seq, node, argv),
+            Event::KubeadmPhase {
+                node,
+                seen: observed_at,
+                phase,
+            } => {
+                if let Some(run) = self.node_mut(node).kubeadm.last_mut() {
+                    run.phases.push((phase.clone(), *observed_at));
+                }
+            }
+            Event::KubeadmLine {
+                node,
+                seen: observed_at,
+                line,
+            } => self.node_mut(node).record_kubeadm_line(*observed_at, line),
+            Event::KubeadmFinished {
+                node,
+                code: exit_code,
+                error,
+                took: duration,
+                ..
+            } => {
+                let node = self.node_mut(node);
+                if let Some(run) = node.kubeadm.last_mut() {
+                    run.finish(entry, *exit_code, error.clone(), *duration);
+                }
+                node.record_kubeadm_end(entry);
+            }
+            Event::Proxied { node, call } => {
+                let is_refused_add =
+                    call.method == "MemberAdd" && call.answered.is_some_and(|code| code != 0);
+                if is_refused_add
+                    && let Some(run) = self.node_mut(node).kubeadm.last_mut()
+                    && run.ended.is_none()
+                {
+                    run.add_was_refused = true;
+                }
+                self.faults.record_call(entry.seq, node, call);
+            }
+            _ => {}
         }
-        if let Some(list) = &sample.members {
-            self.most_voters = self
-                .most_voters
-                .max(list.iter().filter(|member| !member.learner).count());
-            let unstarted = list
-                .iter()
-                .any(|member| !member.learner && !member.started());
-            if std::mem::replace(&mut self.unstarted, unstarted) && !unstarted {
-                self.disturbed = Some(sample.seen);
+    }
+
+    /// Returns the milestones of members that the event is the first to show.
+    fn apply_etcd_event(&mut self, entry: &Entry) -> Vec<Event> {
+        match &entry.event {
+            Event::Etcd { node, sample } => {
+                self.detect_disturbance(entry.seq, node, sample);
+                self.sample(entry.seq, node, sample)
+            }
+            Event::Metrics {
+                node,
+                seen: observed_at,
+                metrics,
+            } => {
+                self.measures.metrics(node, *observed_at, metrics);
+                self.metrics(entry.seq, node, *observed_at, metrics)
+            }
+            Event::Member {
+                id,
+                name,
+                moment: milestone,
+                seen: observed_at,
+            } => {
+                let observation = Sight {
+                    at: *observed_at,
+                    unsure: SAMPLE_INTERVAL,
+                    seq: entry.seq,
+                };
+                self.apply_milestone(*id, name, *milestone, observation);
+                Vec::new()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// The span of the whole join is the last of the spans, so that a reader that sees it has all spans of the node.
+    fn report_join(&self, join: &FinishedJoin) -> Vec<Event> {
+        let mut events = Vec::new();
+        for span in &join.spans {
+            events.push(Event::Span {
+                node: join.node.clone(),
+                span: span.kind,
+                began: span.began,
+                took: span.took,
+            });
+        }
+        for text in learner_slot::describe_waits(&self.lives, &join.node, &join.spans) {
+            events.push(Event::Note { text });
+        }
+        events
+    }
+
+    /// A new etcd cluster counts its terms from the start, so earlier terms must not outrank them.
+    fn forget_leader(&mut self) {
+        self.leaders.clear();
+        if !self.terms.is_empty() {
+            self.terms.push(LeaderTerm {
+                from: self.now,
+                leader: MemberId::NONE,
+                term: 0,
+            });
+        }
+    }
+
+    fn record_operation(
+        &mut self,
+        operation: Work,
+        target: &str,
+        began: Stamp,
+        duration: Duration,
+    ) {
+        let record = (operation, began, duration);
+        if operation.is_cluster_wide() {
+            self.works.push(record);
+        } else {
+            self.node_mut(target).works.push(record);
+        }
+
+        match operation {
+            Work::CreateNode => self.node_mut(target).created = Some(self.now),
+            Work::Init => self.initialized = Some(self.now),
+            Work::Delete => {
+                for node in self.nodes.values_mut() {
+                    node.gone = true;
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn record_restore(&mut self) {
+        let last_backup = self
+            .works
+            .iter()
+            .rfind(|(operation, ..)| *operation == Work::Backup);
+        let backup_began = last_backup.map_or(self.now, |(_, began, _)| *began);
+        self.history.record_restore(backup_began, self.now);
+    }
+
+    fn record_client_call(&mut self, seq: u64, call: &ClientCall) {
+        self.history.called(seq, call);
+        self.clients
+            .entry(call.client.clone())
+            .or_default()
+            .record_call(call);
+
+        if call.op == Op::Write {
+            if call.is_through_api_server() {
+                self.api_silence.record_write(call);
+            } else {
+                self.silence.record_write(call);
             }
         }
+    }
+
+    fn track_active_faults(&mut self, id: &str, status: &FaultMoment) {
+        match status {
+            FaultMoment::Done { interrupts, .. } => {
+                self.active_faults.insert(id.to_owned());
+                self.disturbed_at = Some(self.now);
+                if *interrupts {
+                    self.interrupting_faults.insert(id.to_owned());
+                }
+            }
+            FaultMoment::Injected { .. } => {
+                self.active_faults.insert(id.to_owned());
+                self.disturbed_at = Some(self.now);
+            }
+            FaultMoment::Healed => {
+                self.active_faults.remove(id);
+                self.disturbed_at = Some(self.now);
+                if self.interrupting_faults.remove(id) {
+                    self.interrupted_until = Some(self.now);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Records which members a fault takes down, and when it lets them recover.
+    fn track_fault_downtimes(&mut self, fault: &FaultKey, status: &FaultMoment) {
+        match status {
+            FaultMoment::Done {
+                began,
+                down: down_nodes,
+                lasts: lasts_until_healed,
+                ..
+            } => {
+                let released = if *lasts_until_healed {
+                    None
+                } else {
+                    Some(self.now)
+                };
+                for node in down_nodes {
+                    self.downs.push(Downtime {
+                        node: node.clone(),
+                        from: *began,
+                        told_back: released,
+                        back: None,
+                        fault: Some(fault.clone()),
+                    });
+                }
+            }
+            FaultMoment::Healed => {
+                for downtime in &mut self.downs {
+                    if downtime.fault.as_ref() == Some(fault) {
+                        downtime.told_back.get_or_insert(self.now);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn apply_node_change(&mut self, node: &str, change: &NodeChange) {
+        match change {
+            NodeChange::AgentLost { why: reason } => self.lose(node, reason),
+            NodeChange::Removed => {
+                self.measures.forget_latest_usage(node);
+                self.node_mut(node).mark_removed();
+            }
+            NodeChange::EtcdStopped { began } => self.downs.push(Downtime {
+                node: node.to_owned(),
+                from: *began,
+                told_back: None,
+                back: None,
+                fault: None,
+            }),
+            NodeChange::EtcdStarted => {
+                for downtime in &mut self.downs {
+                    if downtime.node == node && downtime.fault.is_none() {
+                        downtime.told_back.get_or_insert(self.now);
+                    }
+                }
+            }
+        }
+    }
+
+    fn apply_notice(&mut self, seq: u64, node: &str, time: Stamp, notice: &Notice) {
+        match notice {
+            Notice::EtcdLog { word: message, .. } => {
+                self.node_mut(node).record_etcd_log(*message, time);
+            }
+            Notice::ProcessStarted {
+                component,
+                times: start_count,
+            } if component == "etcd" => {
+                self.node_mut(node).etcd_runs = Some(time);
+                if *start_count > 1 {
+                    self.disturbed_at = Some(time);
+                }
+            }
+            _ => {
+                if let Some(milestone) = Step::from_notice(notice) {
+                    self.node_mut(node).moments.push((milestone, time, seq));
+                }
+            }
+        }
+    }
+
+    fn start_kubeadm(&mut self, seq: u64, node: &str, argv: &[String]) {
+        let command = match argv.get(1) {
+            Some(command) if !command.is_empty() => command.as_str(),
+            _ => "kubeadm",
+        };
+        let now = self.now;
+        self.node_mut(node).record_kubeadm_start(command, now, seq);
+
+        self.has_kubeadm = true;
+        match command {
+            "join" => self.joins += 1,
+            "reset" => self.disturbed_at = Some(now),
+            _ => {}
+        }
+    }
+
+    /// Samples show the same milestones, but a recording may lack the sample that led to the event.
+    fn apply_milestone(&mut self, id: MemberId, name: &str, milestone: Moment, observation: Sight) {
+        if !self.has_kubeadm && matches!(milestone, Moment::Announced | Moment::Promoted) {
+            self.joins += 1;
+        }
+
+        let member = self.lives.entry(id).or_default();
+        if !name.is_empty() {
+            member.set_name(name);
+        }
+        member.moments.entry(milestone).or_insert(observation);
+    }
+
+    /// Applies a sample to its node, and records whether it shows something that may disturb etcd.
+    fn detect_disturbance(&mut self, seq: u64, node: &str, sample: &EtcdSample) {
+        let node = self.node_mut(node);
+        // an election may follow, whether the member goes or comes back
+        let stopped_or_resumed = node.stops_or_resumes_answering(sample);
+        node.record_sample(sample, seq);
+        if stopped_or_resumed {
+            self.disturbed_at = Some(sample.seen);
+        }
+
+        let Some(members) = &sample.members else {
+            return;
+        };
+        let voter_count = members.iter().filter(|member| !member.learner).count();
+        self.most_voters = self.most_voters.max(voter_count);
+
+        let has_unstarted_voter = members
+            .iter()
+            .any(|member| !member.learner && !member.started());
+        if self.has_unstarted_voter && !has_unstarted_voter {
+            self.disturbed_at = Some(sample.seen);
+        }
+        self.has_unstarted_voter = has_unstarted_voter;
     }
 }

@@ -30,46 +30,45 @@ struct Stream {
 }
 
 impl Bus {
-    /// A bus without listeners.
     pub fn new() -> Self {
         Self::default()
     }
 
     /// All events from now on, without secrets. Unbounded, so that a slow listener does not slow down the cluster being measured.
     pub fn subscribe(&self) -> mpsc::UnboundedReceiver<Entry> {
-        let (tx, rx) = mpsc::unbounded_channel();
-        self.stream().listeners.push(tx);
-        rx
+        let (sender, receiver) = mpsc::unbounded_channel();
+        self.lock_stream().listeners.push(sender);
+        receiver
     }
 
     /// Adds a watcher. It must be quick: all publishers wait for it.
+    // RENAME: add_watcher
     pub fn watch(&self, watcher: Watcher) {
-        self.stream().watchers.push(watcher);
+        self.lock_stream().watchers.push(watcher);
     }
 
     /// Sends an event to all listeners; returns its number.
     pub fn publish(&self, event: Event) -> u64 {
-        let mut stream = self.stream();
+        let mut stream = self.lock_stream();
         let seq = stream.seq + 1;
         stream.publish([event].into());
         seq
     }
 
-    /// Publishes a [`Event::Note`].
     pub fn note(&self, text: impl Into<String>) {
         self.publish(Event::Note { text: text.into() });
     }
 
-    /// Publishes a [`Event::Warning`].
     pub fn warn(&self, text: impl Into<String>) {
         self.publish(Event::Warning { text: text.into() });
     }
 
-    /// Publishes that work on a node or cluster has just ended.
-    pub fn worked(&self, work: Work, on: &str, began: Stamp) {
+    /// Publishes that an operation on a node or cluster has just ended.
+    // RENAME: publish_operation
+    pub fn worked(&self, operation: Work, target: &str, began: Stamp) {
         self.publish(Event::Worked {
-            work,
-            on: on.to_owned(),
+            work: operation,
+            on: target.to_owned(),
             began,
             took: Stamp::now().since(began),
         });
@@ -77,56 +76,73 @@ impl Bus {
 
     /// Publishes an event and reads the resulting state before another event can change it. `read` must not use the bus.
     pub fn publish_and_read<T>(&self, event: Event, read: impl FnOnce(&State) -> T) -> T {
-        let mut stream = self.stream();
+        let mut stream = self.lock_stream();
         stream.publish([event].into());
         read(&stream.state)
     }
 
     /// Reads the current state. `read` must not use the bus.
+    // RENAME: read_state
     pub fn state<T>(&self, read: impl FnOnce(&State) -> T) -> T {
-        read(&self.stream().state)
+        read(&self.lock_stream().state)
     }
 
     /// Publishes the time spans of joins whose nodes were never seen Ready.
     pub fn report_open_joins(&self) {
-        let mut stream = self.stream();
-        let open = stream.state.cluster.open_joins();
-        stream.publish(open.into());
+        let mut stream = self.lock_stream();
+        let spans = stream.state.cluster.finish_open_joins();
+        stream.publish(spans.into());
     }
 
     /// Ends the stream for all listeners.
     pub fn close(&self) {
-        self.stream().listeners.clear();
+        self.lock_stream().listeners.clear();
     }
 
-    fn stream(&self) -> MutexGuard<'_, Stream> {
+    fn lock_stream(&self) -> MutexGuard<'_, Stream> {
         lock(&self.0)
     }
 }
 
 impl Stream {
-    fn publish(&mut self, mut waiting: VecDeque<Event>) {
-        while let Some(event) = waiting.pop_front() {
+    /// Publishes events, and after them those that follow from them.
+    fn publish(&mut self, mut pending: VecDeque<Event>) {
+        while let Some(event) = pending.pop_front() {
             self.seq += 1;
             let entry = Entry {
                 seq: self.seq,
                 at: Stamp::now(),
                 event,
             };
-            waiting.extend(self.state.apply(&entry));
-            let state = &self.state;
-            self.watchers.retain_mut(|watcher| {
-                watcher(&entry, state)
-                    .map(|follow| waiting.extend(follow))
-                    .is_some()
-            });
 
-            if !self.listeners.is_empty() {
-                let entry = entry.masked();
-                self.listeners
-                    .retain(|listener| listener.send(entry.clone()).is_ok());
-            }
+            pending.extend(self.state.apply(&entry));
+            pending.extend(self.call_watchers(&entry));
+            self.send_to_listeners(entry);
         }
+    }
+
+    /// Returns the events that the watchers respond with, and removes those that unsubscribe.
+    fn call_watchers(&mut self, entry: &Entry) -> Vec<Event> {
+        let mut responses = Vec::new();
+        self.watchers
+            .retain_mut(|watcher| match watcher(entry, &self.state) {
+                Some(events) => {
+                    responses.extend(events);
+                    true
+                }
+                None => false,
+            });
+        responses
+    }
+
+    fn send_to_listeners(&mut self, entry: Entry) {
+        if self.listeners.is_empty() {
+            return;
+        }
+
+        let masked = entry.masked();
+        self.listeners
+            .retain(|listener| listener.send(masked.clone()).is_ok());
     }
 }
 
@@ -134,20 +150,22 @@ impl Stream {
 mod tests {
     use super::*;
     use crate::event::{EtcdSample, Member, MemberId};
+    use crate::state::fixture::empty_sample;
 
     fn note(text: &str) -> Event {
         Event::Note { text: text.into() }
     }
 
     #[tokio::test]
-    async fn all_listeners_hear_the_same_order_and_the_end() {
+    async fn all_listeners_get_the_same_order_and_the_end() {
         let bus = Bus::new();
-        let (mut a, mut b) = (bus.subscribe(), bus.subscribe());
+        let listeners = [bus.subscribe(), bus.subscribe()];
         for text in ["x", "y"] {
             bus.publish(note(text));
         }
         bus.close();
-        for listener in [&mut a, &mut b] {
+
+        for mut listener in listeners {
             let mut seqs = Vec::new();
             while let Some(entry) = listener.recv().await {
                 seqs.push(entry.seq);
@@ -160,25 +178,22 @@ mod tests {
     async fn what_follows_from_an_event_comes_right_after_it() {
         let bus = Bus::new();
         let mut events = bus.subscribe();
-        let mut left = 1;
-        bus.watch(Box::new(move |entry, state| {
+        bus.watch(Box::new(|entry, state| {
             assert_eq!(state.cluster.lives.len(), 1, "the state includes the event");
-            left -= 1;
-            (left >= 0 && matches!(entry.event, Event::Etcd { .. })).then(|| vec![note("seen")])
+            match entry.event {
+                Event::Etcd { .. } => Some(vec![note("response")]),
+                _ => None,
+            }
         }));
+
         let member = Member {
             id: MemberId(1),
             name: "a".into(),
             ..Member::default()
         };
         let sample = EtcdSample {
-            seen: Stamp::now(),
             members: Some(vec![member]),
-            status: None,
-            error: None,
-            gap_ms: None,
-            looks: 1,
-            missed: 0,
+            ..empty_sample(Stamp::now())
         };
         assert_eq!(
             bus.publish(Event::Etcd {
@@ -193,19 +208,19 @@ mod tests {
             "founded, started, and the watcher's event"
         );
         bus.close();
-        let mut words = Vec::new();
+
+        let mut labels = Vec::new();
         while let Some(entry) = events.recv().await {
-            words.push(match entry.event {
-                Event::Member { moment, .. } => format!("{moment:?}"),
+            labels.push(match entry.event {
+                Event::Etcd { .. } => "Etcd".to_owned(),
+                Event::Member {
+                    moment: milestone, ..
+                } => format!("{milestone:?}"),
                 Event::Note { text } => text,
-                other => format!("{other:?}")
-                    .split(' ')
-                    .next()
-                    .unwrap_or_default()
-                    .to_owned(),
+                other => panic!("{other:?}"),
             });
         }
-        assert_eq!(words, ["Etcd", "Founded", "Started", "seen", "later"]);
+        assert_eq!(labels, ["Etcd", "Founded", "Started", "response", "later"]);
     }
 
     #[test]
@@ -229,10 +244,11 @@ mod tests {
             argv: vec![TOKEN.into()],
         });
 
-        let mut next = || events.try_recv().expect("an event").event;
-        assert!(matches!(next(), Event::KubeadmStarted { argv, .. } if argv == ["[redacted]"]));
+        let started = events.try_recv().expect("an event").event;
+        let response = events.try_recv().expect("an event").event;
+        assert!(matches!(started, Event::KubeadmStarted { argv, .. } if argv == ["[redacted]"]));
         assert!(
-            matches!(next(), Event::Note { text } if text == "[redacted] is the original: true")
+            matches!(response, Event::Note { text } if text == "[redacted] is the original: true")
         );
     }
 }

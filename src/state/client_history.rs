@@ -1,43 +1,41 @@
 //! The results of joinder's own clients over time: acknowledged writes, and all calls to registers.
 //!
-//! Three voters' writers make 108,000 calls in an hour at the default rate, which fits. Beyond [`MOST`] writes, only those next to gaps are
-//! kept of the older half; beyond [`MOST`] acknowledged own keys, the oldest are dropped and counted.
+//! Three voters' writers make 108,000 calls in an hour at the default rate, which fits. Beyond [`MAX_WRITES`] writes, only those next to
+//! gaps are kept of the older half; beyond [`MAX_WRITES`] acknowledged unique keys, the oldest are dropped and counted.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use crate::event::{CallEnd, ClientCall, Op, write_ids};
+use super::bounded::push_bounded;
+use crate::event::write_ids::{self, UniqueKey};
+use crate::event::{CallEnd, ClientCall, Op};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
-/// Maximum number of writes, and of acknowledged numbers of the writers' own keys, that are kept.
-const MOST: usize = 1 << 17;
+/// Maximum number of writes, and of acknowledged unique keys, that are kept.
+const MAX_WRITES: usize = 1 << 17;
 /// Maximum number of calls kept of each register: checking more would take too long.
-const MOST_CALLS: usize = 4_096;
-/// Maximum number of unsuccessful calls that are kept with their time.
-const MOST_TROUBLES: usize = 1 << 14;
-/// The shortest gap that is kept when older writes are thinned out.
-const FINE: Duration = Duration::from_millis(250);
+const MAX_REGISTER_CALLS: usize = 4_096;
+const MAX_FAILED_CALLS: usize = 1 << 14;
+/// The shortest gap that is kept when older writes are first thinned out.
+const INITIAL_RESOLUTION: Duration = Duration::from_millis(250);
 
-/// The number of the writer through the API server, among the writers of registers.
-const API: u64 = u64::MAX;
-
-/// A write of a voter's writer, successful or not.
+/// A write, successful or not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: WriteAttempt
 pub struct Probe {
-    /// When it was sent.
     pub began: Stamp,
     /// When its result was known.
     pub ended: Stamp,
-    /// Whether it was acknowledged.
     pub acknowledged: bool,
     /// Number of the event.
     pub seq: u64,
 }
 
-/// An acknowledged write of one of the writer's own keys.
+/// An acknowledged write to a unique key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Acked {
-    /// Its number.
+pub struct AcknowledgedWrite {
+    // RENAME: number
     pub n: u64,
     /// When it was acknowledged.
     pub ended: Stamp,
@@ -45,29 +43,26 @@ pub struct Acked {
     pub seq: u64,
 }
 
-/// An unsuccessful call.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Trouble {
-    /// The client.
+pub struct FailedCall {
     pub client: String,
     /// When its result was known.
     pub ended: Stamp,
     /// Whether it may have taken effect all the same.
+    // RENAME: is_result_unknown
     pub unknown: bool,
-    /// The reason.
+    // RENAME: reason
     pub why: String,
 }
 
 /// A call to a register that took effect, or may have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisterCall {
-    /// The client.
     pub client: String,
-    /// The operation.
+    // RENAME: kind
     pub op: Op,
     /// The value written or read.
     pub value: Option<u64>,
-    /// When it was sent.
     pub began: Stamp,
     /// When it was answered; `None` for a write whose result is unknown.
     pub ended: Option<Stamp>,
@@ -79,107 +74,114 @@ pub struct RegisterCall {
 
 /// The calls to one register.
 #[derive(Clone, Debug, Default)]
+// RENAME: RegisterHistory
 pub struct Register {
     /// In the order in which their results were published.
     pub calls: VecDeque<RegisterCall>,
     /// The end of the last call that was dropped.
+    // RENAME: dropped_until
     pub forgotten: Option<Stamp>,
 }
 
-/// The last known write of a writer of registers.
+impl Register {
+    fn push(&mut self, call: RegisterCall) {
+        if let Some(dropped) = push_bounded(&mut self.calls, call, MAX_REGISTER_CALLS) {
+            let end = dropped.ended.unwrap_or(dropped.began);
+            self.forgotten = self.forgotten.max(Some(end));
+        }
+    }
+}
+
+/// A client that writes to registers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Writer {
+    /// The writer of etcd with this index.
+    Etcd(u64),
+    ApiServer,
+}
+
+/// Which write has put a value into a register.
+struct WriteId {
+    writer: Writer,
+    number: u64,
+}
+
+impl WriteId {
+    fn from_value(key: &str, value: u64) -> Self {
+        if write_ids::is_register(key) {
+            let origin = write_ids::origin_of(value);
+            Self {
+                writer: Writer::Etcd(origin.writer),
+                number: origin.number,
+            }
+        } else {
+            Self {
+                writer: Writer::ApiServer,
+                number: value,
+            }
+        }
+    }
+}
+
+/// The write with the largest number that a writer has reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Numbered {
-    /// The largest known number.
-    pub last: u64,
-    /// When that call was sent.
-    pub began: Stamp,
+struct LastWrite {
+    number: u64,
+    began: Stamp,
 }
 
 /// All calls, within bounds.
 #[derive(Clone, Debug, Default)]
+// RENAME: ClientHistory
 pub struct History {
     /// Writes of the voters' writers, in the order in which their results were published.
+    // RENAME: etcd_writes
     pub probes: Vec<Probe>,
     /// The last writes through the API server.
+    // RENAME: api_writes
     pub api: VecDeque<Probe>,
     /// Until when the writes are thinned out, and the shortest gap that is kept there.
+    // RENAME: thinned_out
     pub coarse: Option<(Stamp, Duration)>,
-    /// Acknowledged writes of the writers' own keys, by key prefix.
-    pub own: BTreeMap<String, Vec<Acked>>,
-    /// How many of them were dropped.
+    /// Acknowledged writes to unique keys, by key prefix.
+    // RENAME: unique_writes
+    pub own: BTreeMap<String, Vec<AcknowledgedWrite>>,
+    // RENAME: dropped_unique_writes
     pub own_forgotten: u64,
-    /// Registers, by their keys.
+    /// By key.
     pub registers: BTreeMap<String, Register>,
-    /// Unsuccessful calls.
-    pub troubles: VecDeque<Trouble>,
-    /// The writers of registers, by their numbers.
-    pub writers: BTreeMap<u64, Numbered>,
+    // RENAME: failed_calls
+    pub troubles: VecDeque<FailedCall>,
+    last_writes: BTreeMap<Writer, LastWrite>,
     /// Times whose writes a restore has undone: from the backup to the restore.
-    undone: Vec<(Stamp, Stamp)>,
-    /// The next number of each client.
-    next: BTreeMap<String, u64>,
-    own_kept: usize,
+    undone: Vec<TimeRange>,
+    /// The number after the largest one that each client has reported.
+    next_numbers: BTreeMap<String, u64>,
+    unique_write_count: usize,
 }
 
 impl History {
     /// Adds a call that was published as event `seq`.
+    // RENAME: record_call
     pub fn called(&mut self, seq: u64, call: &ClientCall) {
-        let acknowledged = call.end == CallEnd::Ok;
-        let probe = Probe {
-            began: call.began,
-            ended: call.ended,
-            acknowledged,
-            seq,
-        };
-        if call.op == Op::Write && call.node.is_empty() {
-            if self.api.len() == MOST {
-                self.api.pop_front();
-            }
-            self.api.push_back(probe);
-        } else if call.op == Op::Write {
-            self.probes.push(probe);
-            if self.probes.len() > MOST {
-                self.thin();
-            }
+        if call.op == Op::Write {
+            self.record_write_attempt(seq, call);
         }
-        if let CallEnd::Failed { why } | CallEnd::Unknown { why } = &call.end {
-            if self.troubles.len() == MOST_TROUBLES {
-                self.troubles.pop_front();
-            }
-            let unknown = matches!(call.end, CallEnd::Unknown { .. });
-            self.troubles.push_back(Trouble {
-                client: call.client.clone(),
-                ended: call.ended,
-                unknown,
-                why: why.clone(),
-            });
+        if let CallEnd::Failed { why: reason } | CallEnd::Unknown { why: reason } = &call.end {
+            self.record_failure(call, reason);
         }
-        let own = call
-            .key
-            .rsplit_once('/')
-            .filter(|_| call.key.starts_with("own/"));
-        match own {
-            Some((before, n)) => {
-                let n = n.parse().unwrap_or(0);
-                self.count(&call.client, n);
-                if acknowledged && call.op == Op::Write {
-                    self.keep_own(
-                        format!("{before}/"),
-                        Acked {
-                            n,
-                            ended: call.ended,
-                            seq,
-                        },
-                    );
-                }
-            }
-            None => self.register(seq, call),
+
+        if let Some(key) = UniqueKey::parse(&call.key) {
+            self.record_unique_key_call(seq, key, call);
+        } else {
+            self.track_last_write(call);
+            self.record_register_call(seq, call);
         }
     }
 
     /// etcd has the data of a backup again, so registers can hold any of their older values.
-    pub(super) fn restored(&mut self, backup: Stamp, now: Stamp) {
-        self.undone.push((backup, now));
+    pub(super) fn record_restore(&mut self, backup: Stamp, now: Stamp) {
+        self.undone.push(TimeRange::new(backup, now));
         for register in self.registers.values_mut() {
             *register = Register {
                 calls: VecDeque::new(),
@@ -188,85 +190,147 @@ impl History {
         }
     }
 
-    /// Was what was written at this time undone by a restore?
+    /// Whether a restore has undone what was written at this time.
     pub fn is_undone(&self, written: Stamp) -> bool {
         self.undone
             .iter()
-            .any(|(backup, restore)| *backup <= written && written < *restore)
+            .any(|range| range.start <= written && written < range.end)
     }
 
     /// The first number for a client that starts again. It skips numbers of calls that may have been made and were never reported.
+    // RENAME: next_write_number
     pub fn next(&self, client: &str) -> u64 {
-        self.next
-            .get(client)
-            .map_or(1, |next| next + write_ids::IN_FLIGHT)
-    }
-
-    /// The earliest time at which this value can have been written, if no client has reported the write; `None` if no client can have written it.
-    pub fn unreported(&self, key: &str, value: u64) -> Option<Stamp> {
-        let (writer, n) = if write_ids::is_register(key) {
-            write_ids::origin(value)
-        } else {
-            (API, value)
-        };
-        let known = self.writers.get(&writer)?;
-        let most = known.last + 2 * write_ids::IN_FLIGHT;
-        (1..=most).contains(&n).then_some(if n > known.last {
-            known.began
-        } else {
-            Stamp {
-                mono: 0,
-                ..known.began
-            }
-        })
-    }
-
-    fn count(&mut self, client: &str, n: u64) {
-        let next = self.next.entry(client.to_owned()).or_default();
-        *next = (*next).max(n + 1);
-    }
-
-    fn register(&mut self, seq: u64, call: &ClientCall) {
-        if let (Op::Write, Some(value)) = (call.op, call.value) {
-            let (writer, n) = if write_ids::is_register(&call.key) {
-                write_ids::origin(value)
-            } else {
-                (API, value)
-            };
-            self.count(&call.client, n);
-            let known = self.writers.entry(writer).or_insert(Numbered {
-                last: n,
-                began: call.began,
-            });
-            if n > known.last {
-                *known = Numbered {
-                    last: n,
-                    began: call.began,
-                };
-            }
+        match self.next_numbers.get(client) {
+            Some(number) => number + write_ids::IN_FLIGHT,
+            None => 1,
         }
+    }
+
+    /// The earliest time at which this value can have been written, if no client has reported the write; `None` if no client can have
+    /// written it.
+    // RENAME: earliest_unreported_write
+    pub fn unreported(&self, key: &str, value: u64) -> Option<Stamp> {
+        let write = WriteId::from_value(key, value);
+        let last = self.last_writes.get(&write.writer)?;
+        let max_number = last.number + 2 * write_ids::IN_FLIGHT;
+
+        if !(1..=max_number).contains(&write.number) {
+            None
+        } else if write.number > last.number {
+            Some(last.began)
+        } else {
+            // only the time of the last write is known, so an earlier one can be of any age
+            Some(Stamp {
+                mono: 0,
+                ..last.began
+            })
+        }
+    }
+
+    fn record_write_attempt(&mut self, seq: u64, call: &ClientCall) {
+        let attempt = Probe {
+            began: call.began,
+            ended: call.ended,
+            acknowledged: call.end == CallEnd::Ok,
+            seq,
+        };
+        if call.is_through_api_server() {
+            push_bounded(&mut self.api, attempt, MAX_WRITES);
+            return;
+        }
+
+        self.probes.push(attempt);
+        if self.probes.len() > MAX_WRITES {
+            self.thin_out_older_writes();
+        }
+    }
+
+    fn record_failure(&mut self, call: &ClientCall, reason: &str) {
+        let failure = FailedCall {
+            client: call.client.clone(),
+            ended: call.ended,
+            unknown: matches!(call.end, CallEnd::Unknown { .. }),
+            why: reason.to_owned(),
+        };
+        push_bounded(&mut self.troubles, failure, MAX_FAILED_CALLS);
+    }
+
+    fn record_unique_key_call(&mut self, seq: u64, key: UniqueKey<'_>, call: &ClientCall) {
+        self.mark_number_used(&call.client, key.number);
+        if call.op != Op::Write || call.end != CallEnd::Ok {
+            return;
+        }
+
+        if self.unique_write_count == MAX_WRITES {
+            self.drop_older_unique_writes();
+        }
+        let write = AcknowledgedWrite {
+            n: key.number,
+            ended: call.ended,
+            seq,
+        };
+        self.own
+            .entry(key.prefix.to_owned())
+            .or_default()
+            .push(write);
+        self.unique_write_count += 1;
+    }
+
+    fn drop_older_unique_writes(&mut self) {
+        for writes in self.own.values_mut() {
+            let half = writes.len() / 2;
+            writes.drain(..half);
+            self.own_forgotten += half as u64;
+        }
+        self.unique_write_count = self.own.values().map(Vec::len).sum();
+    }
+
+    fn mark_number_used(&mut self, client: &str, number: u64) {
+        let next = self.next_numbers.entry(client.to_owned()).or_default();
+        *next = (*next).max(number + 1);
+    }
+
+    fn track_last_write(&mut self, call: &ClientCall) {
+        let (Op::Write, Some(value)) = (call.op, call.value) else {
+            return;
+        };
+        let WriteId { writer, number } = WriteId::from_value(&call.key, value);
+        self.mark_number_used(&call.client, number);
+
+        let is_last = self
+            .last_writes
+            .get(&writer)
+            .is_none_or(|last| number > last.number);
+        if is_last {
+            self.last_writes.insert(
+                writer,
+                LastWrite {
+                    number,
+                    began: call.began,
+                },
+            );
+        }
+    }
+
+    fn record_register_call(&mut self, seq: u64, call: &ClientCall) {
         let ended = match (&call.end, call.op) {
             (CallEnd::Ok, _) => Some(call.ended),
             (CallEnd::Unknown { .. }, Op::Write) => None,
             // a read without result, or a write without effect
             (CallEnd::Unknown { .. }, Op::Read) | (CallEnd::Failed { .. }, _) => return,
         };
+
         // reported late, and undone since
         if self
             .undone
             .last()
-            .is_some_and(|(_, restore)| call.began < *restore)
+            .is_some_and(|undone| call.began < undone.end)
         {
             return;
         }
+
         let register = self.registers.entry(call.key.clone()).or_default();
-        if register.calls.len() == MOST_CALLS {
-            let old = register.calls.pop_front();
-            register.forgotten = register
-                .forgotten
-                .max(old.map(|old| old.ended.unwrap_or(old.began)));
-        }
-        register.calls.push_back(RegisterCall {
+        register.push(RegisterCall {
             client: call.client.clone(),
             op: call.op,
             value: call.value,
@@ -277,147 +341,141 @@ impl History {
         });
     }
 
-    fn keep_own(&mut self, key: String, acked: Acked) {
-        if self.own_kept == MOST {
-            for list in self.own.values_mut() {
-                let half = list.len() / 2;
-                list.drain(..half);
-                self.own_forgotten += half as u64;
-            }
-            self.own_kept = self.own.values().map(Vec::len).sum();
-        }
-        self.own.entry(key).or_default().push(acked);
-        self.own_kept += 1;
-    }
+    fn thin_out_older_writes(&mut self) {
+        let mut resolution = self
+            .coarse
+            .map_or(INITIAL_RESOLUTION, |(_, resolution)| resolution);
+        self.probes.sort_by_key(|write| write.ended);
+        let newer = self.probes.split_off(MAX_WRITES / 2);
+        let thinned_until = self.probes.last().map(|write| write.ended);
 
-    /// Thins out the older half: keeps writes next to gaps, and one acknowledged write per interval.
-    fn thin(&mut self) {
-        let fine = self.coarse.map_or(FINE, |(_, fine)| fine);
-        self.probes.sort_by_key(|probe| probe.ended);
-        let newer = self.probes.split_off(MOST / 2);
-        let older = std::mem::take(&mut self.probes);
-        let end = older.last().map(|probe| probe.ended);
-        let acks: Vec<Stamp> = older
-            .iter()
-            .filter(|probe| probe.acknowledged)
-            .map(|probe| probe.ended)
-            .collect();
-        // sorted by end time, so that neighbours can be found by binary search
-        let neighbours = |at: Stamp| {
-            let here = acks.partition_point(|ack| *ack < at);
-            let after = acks[here..].iter().find(|ack| **ack > at);
-            (
-                here.checked_sub(1).map(|before| acks[before]),
-                after.copied(),
-            )
-        };
-        let mut last: Option<Stamp> = None;
-        for probe in older {
-            let (before, after) = neighbours(probe.ended);
-            let beside = before.is_none_or(|before| probe.ended.since(before) > fine)
-                || after.is_none_or(|after| after.since(probe.ended) > fine);
-            let alone = last.is_none_or(|last| probe.ended.since(last) >= fine);
-            if beside || probe.acknowledged && alone {
-                last = if probe.acknowledged {
-                    Some(probe.ended)
-                } else {
-                    last
-                };
-                self.probes.push(probe);
+        self.probes = thin_out(&self.probes, resolution);
+        // if this removed little, the next round has to drop shorter gaps too
+        if self.probes.len() > MAX_WRITES / 4 {
+            resolution *= 2;
+        }
+
+        self.probes.extend(newer);
+        self.coarse = thinned_until.map(|until| (until, resolution));
+    }
+}
+
+/// Keeps the writes next to gaps longer than `resolution`, and one acknowledged write per `resolution`. `writes` are sorted by their ends.
+fn thin_out(writes: &[Probe], resolution: Duration) -> Vec<Probe> {
+    let acknowledgements: Vec<Stamp> = writes
+        .iter()
+        .filter(|write| write.acknowledged)
+        .map(|write| write.ended)
+        .collect();
+
+    let mut remaining = Vec::new();
+    let mut last_acknowledged: Option<Stamp> = None;
+    for write in writes {
+        let is_first_in_interval = write.acknowledged
+            && last_acknowledged.is_none_or(|last| write.ended.since(last) >= resolution);
+        if is_first_in_interval || is_next_to_gap(write.ended, &acknowledgements, resolution) {
+            remaining.push(*write);
+            if write.acknowledged {
+                last_acknowledged = Some(write.ended);
             }
         }
-        // if this removed little, the next round has to drop shorter gaps too
-        let next = if self.probes.len() > MOST / 4 {
-            fine * 2
-        } else {
-            fine
-        };
-        self.probes.extend(newer);
-        self.coarse = end.map(|end| (end, next));
     }
+    remaining
+}
+
+/// Whether no write was acknowledged within `resolution` before `time`, or after it. `acknowledgements` are sorted.
+fn is_next_to_gap(time: Stamp, acknowledgements: &[Stamp], resolution: Duration) -> bool {
+    let (earlier, rest) =
+        acknowledgements.split_at(acknowledgements.partition_point(|other| *other < time));
+    let previous = earlier.last();
+    let next = rest.iter().find(|other| **other > time);
+
+    previous.is_none_or(|previous| time.since(*previous) > resolution)
+        || next.is_none_or(|next| next.since(time) > resolution)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::fixture::at_millis;
 
-    fn at(ms: u64) -> Stamp {
-        Stamp {
-            mono: ms * 1_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    fn write(n: u64, ms: u64, end: CallEnd) -> ClientCall {
-        let write_ids::Write { key, value } = write_ids::write("cp-1", 1, n);
-        let (client, node) = ("writer cp-1".to_owned(), "cp-1".to_owned());
-        let (began, ended) = (at(ms), at(ms + 5));
+    fn write_call(number: u64, millis: u64, result: CallEnd) -> ClientCall {
+        let write_ids::Write { key, value } = write_ids::write("cp-1", 1, number);
         ClientCall {
-            client,
-            node,
+            client: "writer cp-1".into(),
+            node: "cp-1".into(),
             op: Op::Write,
             key,
             value: Some(value),
-            began,
-            ended,
-            end,
-            revision: n,
+            began: at_millis(millis),
+            ended: at_millis(millis + 5),
+            end: result,
+            revision: number,
         }
     }
 
+    /// The time between each two writes, with the event of the later one.
+    fn gaps(history: &History) -> impl Iterator<Item = (Duration, u64)> {
+        history
+            .probes
+            .windows(2)
+            .map(|pair| (pair[1].ended.since(pair[0].ended), pair[1].seq))
+    }
+
     #[test]
-    fn numbers_go_on_behind_what_nobody_told_of() {
+    fn a_restarted_client_skips_numbers_that_may_be_unreported() {
         let mut history = History::default();
         assert_eq!(history.next("writer cp-1"), 1);
-        history.called(1, &write(7, 100, CallEnd::Ok));
-        history.called(2, &write(5, 90, CallEnd::Unknown { why: "late".into() }));
+
+        history.called(1, &write_call(7, 100, CallEnd::Ok));
+        history.called(
+            2,
+            &write_call(5, 90, CallEnd::Unknown { why: "late".into() }),
+        );
+
         assert_eq!(history.next("writer cp-1"), 8 + write_ids::IN_FLIGHT);
         assert_eq!(
             history.own["own/cp-1/"],
-            [Acked {
+            [AcknowledgedWrite {
                 n: 7,
-                ended: at(105),
+                ended: at_millis(105),
                 seq: 1
             }]
         );
         assert_eq!(history.registers["register/1"].calls[0].ended, None);
-        assert_eq!(history.writers[&1].last, 5);
+        assert_eq!(history.last_writes[&Writer::Etcd(1)].number, 5);
     }
 
     #[test]
     fn hours_fit_and_keep_their_gaps() {
         let mut history = History::default();
-        let mut ms = 0;
-        for n in 0..400_000 {
-            ms += if n == 1_000 { 3_000 } else { 10 };
-            history.called(n, &write(n, ms, CallEnd::Ok));
+        let mut millis = 0;
+        for number in 0..400_000 {
+            millis += if number == 1_000 { 3_000 } else { 10 };
+            history.called(number, &write_call(number, millis, CallEnd::Ok));
         }
-        assert!(history.probes.len() <= MOST, "{}", history.probes.len());
-        assert!(history.own.values().map(Vec::len).sum::<usize>() <= MOST);
+
         assert!(
-            history
-                .registers
-                .values()
-                .all(|register| register.calls.len() <= MOST_CALLS && register.forgotten.is_some())
+            history.probes.len() <= MAX_WRITES,
+            "{}",
+            history.probes.len()
         );
-        let gap = history
-            .probes
-            .windows(2)
-            .map(|two| (two[1].ended.since(two[0].ended), two[1].seq))
-            .max()
-            .expect("some");
+        assert!(history.own.values().map(Vec::len).sum::<usize>() <= MAX_WRITES);
+        for register in history.registers.values() {
+            assert!(register.calls.len() <= MAX_REGISTER_CALLS);
+            assert!(register.forgotten.is_some());
+        }
         assert_eq!(
-            gap,
-            (Duration::from_secs(3), 1_000),
-            "the longest one is as it was"
+            gaps(&history).max(),
+            Some((Duration::from_secs(3), 1_000)),
+            "the longest one is unchanged"
         );
-        let (until, fine) = history.coarse.expect("older writes were thinned out");
-        let wide = history
-            .probes
-            .windows(2)
-            .filter(|two| two[1].ended.since(two[0].ended) > fine * 2)
+
+        let (until, resolution) = history.coarse.expect("older writes were thinned out");
+        let wide_gaps = gaps(&history)
+            .filter(|(gap, _)| *gap > resolution * 2)
             .count();
-        assert_eq!(wide, 1, "dropped writes do not create a gap");
-        assert!(until < history.probes.last().expect("some").ended);
+        assert_eq!(wide_gaps, 1, "dropped writes do not create a gap");
+        assert!(until < history.probes.last().expect("a write").ended);
     }
 }

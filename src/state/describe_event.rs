@@ -1,98 +1,128 @@
 //! Puts events that verdicts can refer to into words.
 
-use crate::event::{CallEnd, ClientCall, Entry, EtcdSample, Event, Notice, Op, describe_members};
+use crate::event::write_ids::UniqueKey;
+use crate::event::{
+    CallEnd, ClientCall, Entry, EtcdSample, Event, Moment, Notice, Op, describe_members,
+};
 use crate::sys::clock::Stamp;
 
 /// What the event shows; `None` for events that are never evidence.
-pub(super) fn words(event: &Event) -> Option<String> {
+pub(super) fn describe(event: &Event) -> Option<String> {
     match event {
-        Event::Etcd { node, sample } => Some(format!("{node} {}", etcd(sample))),
+        Event::Etcd { node, sample } => Some(format!("{node} {}", describe_sample(sample))),
         Event::Member {
-            id, name, moment, ..
-        } => {
-            let who = if name.is_empty() {
-                id.to_string()
-            } else {
-                name.clone()
-            };
-            Some(format!(
-                "member {who}: {}",
-                format!("{moment:?}").to_lowercase()
-            ))
-        }
-        Event::KubeadmFinished {
-            node, code, error, ..
-        } => {
-            let code = code.map_or("was killed".to_owned(), |code| {
-                format!("ended with exit code {code}")
-            });
-            let error = error.as_ref().map(|e| format!(": {e}")).unwrap_or_default();
-            Some(format!("kubeadm on {node} {code}{error}"))
-        }
-        Event::Noticed {
-            node,
-            notice: Notice::InitialCluster { entries, .. },
-            ..
-        } => Some(format!("etcd.yaml of {node} names {}", entries.join(","))),
-        Event::Noticed {
-            node,
-            notice:
-                Notice::DataHash {
-                    revision,
-                    compacted,
-                    hash,
-                    ..
-                },
+            id,
+            name,
+            moment: milestone,
             ..
         } => Some(format!(
-            "{node} has hash {hash:08x} of revisions {compacted} to {revision}"
+            "member {}: {}",
+            id.label(name),
+            milestone_name(*milestone)
         )),
-        Event::Called { call } => Some(called(call)),
+        Event::KubeadmFinished {
+            node,
+            code: exit_code,
+            error,
+            ..
+        } => Some(describe_kubeadm_end(node, *exit_code, error.as_deref())),
+        Event::Noticed { node, notice, .. } => describe_notice(node, notice),
+        Event::Called { call } => Some(describe_call(call)),
         Event::Inspected { node, .. } => Some(format!("{node} was inspected")),
         _ => None,
     }
 }
 
-/// When an event that has words was observed, which is before it was published.
-pub(super) fn seen(entry: &Entry) -> Stamp {
+/// When an event that can be described was observed, which is before it was published.
+pub(super) fn observation_time(entry: &Entry) -> Stamp {
     match &entry.event {
         Event::Etcd { sample, .. } => sample.seen,
-        Event::Member { seen, .. } | Event::Noticed { seen, .. } => *seen,
+        Event::Member {
+            seen: observed_at, ..
+        }
+        | Event::Noticed {
+            seen: observed_at, ..
+        } => *observed_at,
         Event::Called { call } => call.ended,
         _ => entry.at,
     }
 }
 
-/// The text leaves out numbered keys and values, so that equal texts can be stored once.
-fn called(call: &ClientCall) -> String {
-    let ClientCall {
-        client, key, value, ..
-    } = call;
-    let shown = value.map_or_else(|| "nothing".to_owned(), |value| value.to_string());
-    match (&call.end, call.op) {
-        (CallEnd::Ok, Op::Write) if key.starts_with("own/") => {
-            format!("{client}: a write is acknowledged")
-        }
-        (CallEnd::Ok, Op::Write) => format!("{client} has written {shown} into {key}"),
-        (CallEnd::Ok, Op::Read) => format!("{client} has read {shown} from {key}"),
-        (CallEnd::Failed { why }, _) => format!("{client}: failed: {why}"),
-        (CallEnd::Unknown { why }, _) => format!("{client}: of unknown end: {why}"),
+fn milestone_name(milestone: Moment) -> &'static str {
+    match milestone {
+        Moment::Announced => "announced",
+        Moment::Founded => "founded",
+        Moment::Started => "started",
+        Moment::PeerActive => "peeractive",
+        Moment::CaughtUp => "caughtup",
+        Moment::Promoted => "promoted",
+        Moment::GatePassed => "gatepassed",
+        Moment::Removed => "removed",
     }
 }
 
-fn etcd(sample: &EtcdSample) -> String {
-    let errors = sample
-        .status
-        .as_ref()
-        .map(|status| status.errors.join(", "))
-        .filter(|errors| !errors.is_empty());
-    let reports = errors
-        .map(|errors| format!("; it reports {}", errors.trim_end()))
-        .unwrap_or_default();
-    looks(sample) + &reports
+fn describe_kubeadm_end(node: &str, exit_code: Option<i32>, error: Option<&str>) -> String {
+    let summary = match exit_code {
+        Some(code) => format!("kubeadm on {node} ended with exit code {code}"),
+        None => format!("kubeadm on {node} was killed"),
+    };
+    match error {
+        Some(error) => format!("{summary}: {error}"),
+        None => summary,
+    }
 }
 
-fn looks(sample: &EtcdSample) -> String {
+fn describe_notice(node: &str, notice: &Notice) -> Option<String> {
+    match notice {
+        Notice::InitialCluster { entries, .. } => {
+            Some(format!("etcd.yaml of {node} names {}", entries.join(",")))
+        }
+        Notice::DataHash {
+            revision,
+            compacted: compact_revision,
+            hash,
+            ..
+        } => Some(format!(
+            "{node} has hash {hash:08x} of revisions {compact_revision} to {revision}"
+        )),
+        _ => None,
+    }
+}
+
+/// The text leaves out unique keys and their values, so that equal texts can be stored once.
+fn describe_call(call: &ClientCall) -> String {
+    let ClientCall { client, key, .. } = call;
+    let value = match call.value {
+        Some(value) => value.to_string(),
+        None => "nothing".to_owned(),
+    };
+
+    match (&call.end, call.op) {
+        (CallEnd::Ok, Op::Write) if UniqueKey::parse(key).is_some() => {
+            format!("{client}: a write is acknowledged")
+        }
+        (CallEnd::Ok, Op::Write) => format!("{client} has written {value} into {key}"),
+        (CallEnd::Ok, Op::Read) => format!("{client} has read {value} from {key}"),
+        (CallEnd::Failed { why: reason }, _) => format!("{client}: failed: {reason}"),
+        (CallEnd::Unknown { why: reason }, _) => format!("{client}: of unknown end: {reason}"),
+    }
+}
+
+fn describe_sample(sample: &EtcdSample) -> String {
+    let answer = describe_answer(sample);
+    let errors = match &sample.status {
+        Some(status) => status.errors.join(", "),
+        None => String::new(),
+    };
+
+    if errors.is_empty() {
+        answer
+    } else {
+        format!("{answer}; it reports {}", errors.trim_end())
+    }
+}
+
+fn describe_answer(sample: &EtcdSample) -> String {
     match (&sample.members, &sample.status, &sample.error) {
         (Some(members), _, _) => format!("lists {}", describe_members(members)),
         (None, Some(status), _) if status.learner => {

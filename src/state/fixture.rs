@@ -11,12 +11,14 @@ use crate::state::State;
 use crate::sys::clock::Stamp;
 
 /// A run as a list of events.
+// RENAME: RunFixture
 pub(crate) struct Script {
     pub(crate) entries: Vec<Entry>,
-    ms: u64,
+    elapsed_millis: u64,
 }
 
 /// The reporters' state after a script.
+// RENAME: final_state
 pub(crate) fn run_of(script: &Script) -> State {
     let mut run = State::default();
     for entry in &script.entries {
@@ -26,6 +28,7 @@ pub(crate) fn run_of(script: &Script) -> State {
 }
 
 /// The time `ms` after the start of a script.
+// RENAME: fixture_time
 pub(crate) fn stamp(ms: u64) -> Stamp {
     let wall =
         jiff::Timestamp::from_millisecond(1_790_000_000_000 + i64::try_from(ms).expect("small"))
@@ -36,8 +39,34 @@ pub(crate) fn stamp(ms: u64) -> Stamp {
     }
 }
 
-pub(crate) fn judged(name: &str, verdict: Verdict, saw: &str, evidence: &[u64]) -> Judgement {
-    let wanted = if name == "members" {
+/// A time for tests that need no script and no wall clock.
+pub(super) fn at_millis(millis: u64) -> Stamp {
+    Stamp {
+        mono: millis * 1_000_000,
+        wall: jiff::Timestamp::UNIX_EPOCH,
+    }
+}
+
+pub(super) fn at_seconds(seconds: u64) -> Stamp {
+    at_millis(seconds * 1_000)
+}
+
+/// A sample without a list, a status or an error.
+pub(super) fn empty_sample(time: Stamp) -> EtcdSample {
+    EtcdSample {
+        seen: time,
+        members: None,
+        status: None,
+        error: None,
+        gap_ms: None,
+        looks: 1,
+        missed: 0,
+    }
+}
+
+// RENAME: make_judgement
+pub(crate) fn judged(name: &str, verdict: Verdict, actual: &str, evidence: &[u64]) -> Judgement {
+    let expected = if name == "members" {
         "voters 3, learners 0"
     } else {
         "from announced to voter, at most 30.0s"
@@ -45,12 +74,32 @@ pub(crate) fn judged(name: &str, verdict: Verdict, saw: &str, evidence: &[u64]) 
     Judgement {
         name: name.into(),
         verdict,
-        wanted: wanted.into(),
-        saw: saw.into(),
+        wanted: expected.into(),
+        saw: actual.into(),
         evidence: evidence.to_vec(),
     }
 }
 
+/// The `index`th task of a case, counted from 1.
+fn task_plan(index: usize, name: &str, timeout_seconds: u64) -> TaskPlan {
+    let summary = if name.starts_with("join") {
+        "join all, in parallel".to_owned()
+    } else {
+        format!("kubeadm {name}")
+    };
+    let description = if name == "join" { "Both at once" } else { "" };
+    TaskPlan {
+        index,
+        group: None,
+        name: name.to_owned(),
+        what: summary,
+        description: description.to_owned(),
+        limit: Duration::from_secs(timeout_seconds),
+        force: name == "delete",
+    }
+}
+
+// RENAME: node_name
 pub(crate) fn name(number: u64) -> String {
     format!("joinder-control-plane-{number}")
 }
@@ -59,7 +108,7 @@ impl Script {
     pub(crate) fn new() -> Self {
         let mut script = Self {
             entries: Vec::new(),
-            ms: 0,
+            elapsed_millis: 0,
         };
         script.publish(Event::RunStarted {
             format: FORMAT,
@@ -70,9 +119,8 @@ impl Script {
         script
     }
 
-    /// Now.
     pub(crate) fn now(&self) -> Stamp {
-        stamp(self.ms)
+        stamp(self.elapsed_millis)
     }
 
     pub(crate) fn publish(&mut self, event: Event) -> Entry {
@@ -81,7 +129,7 @@ impl Script {
             at: self.now(),
             event,
         };
-        self.ms += 100;
+        self.elapsed_millis += 100;
         self.entries.push(entry.clone());
         entry
     }
@@ -91,51 +139,43 @@ impl Script {
         self.case((1, 1), "parallel", &[], tasks)
     }
 
+    // RENAME: start_matrix_case
     pub(crate) fn case(
         &mut self,
-        (index, of): (usize, usize),
-        case: &str,
-        choice: &[(&str, &str)],
+        (index, case_count): (usize, usize),
+        name: &str,
+        matrix_values: &[(&str, &str)],
         tasks: &[(&str, u64)],
     ) -> Entry {
-        let task = |(at, (name, limit)): (usize, &(&str, u64))| TaskPlan {
-            index: at + 1,
-            group: None,
-            name: (*name).to_owned(),
-            what: if name.starts_with("join") {
-                "join all, in parallel".into()
-            } else {
-                format!("kubeadm {name}")
-            },
-            description: if *name == "join" {
-                "Both at once".into()
-            } else {
-                String::new()
-            },
-            limit: Duration::from_secs(*limit),
-            force: *name == "delete",
+        let mut repeat_command = "joinder run workflows/join/parallel.yaml".to_owned();
+        for (axis, value) in matrix_values {
+            repeat_command.extend([" --case ", axis, "=", value]);
+        }
+        let folder = if case_count == 1 {
+            String::new()
+        } else {
+            format!("{index:02}-case")
         };
+        let tasks = tasks
+            .iter()
+            .zip(1..)
+            .map(|((name, timeout), index)| task_plan(index, name, *timeout))
+            .collect();
+
         self.publish(Event::CaseStarted {
             index,
-            of,
-            case: case.into(),
+            of: case_count,
+            case: name.into(),
             language: 2,
-            choice: choice
+            choice: matrix_values
                 .iter()
-                .map(|(k, v)| ((*k).to_owned(), (*v).to_owned()))
+                .map(|&(axis, value)| (axis.to_owned(), value.to_owned()))
                 .collect(),
-            repeat: choice.iter().fold(
-                "joinder run workflows/join/parallel.yaml".to_owned(),
-                |text, (k, v)| format!("{text} --case {k}={v}"),
-            ),
-            folder: if of == 1 {
-                String::new()
-            } else {
-                format!("{index:02}-case")
-            },
+            repeat: repeat_command,
+            folder,
             file: "workflows/join/parallel.yaml".into(),
             summary: "Two control planes join at once".into(),
-            tasks: tasks.iter().enumerate().map(task).collect(),
+            tasks,
             round: 1,
             rounds: 1,
             seed: 7,
@@ -150,6 +190,7 @@ impl Script {
         })
     }
 
+    // RENAME: start_task
     pub(crate) fn starts(&mut self, index: usize, name: &str) -> Entry {
         self.publish(Event::TaskStarted {
             index,
@@ -157,27 +198,28 @@ impl Script {
         })
     }
 
+    // RENAME: finish_task
     pub(crate) fn ends(
         &mut self,
         index: usize,
         name: &str,
         outcome: Outcome,
-        counts: bool,
+        counts_as_failure: bool,
     ) -> Entry {
-        let took = Duration::from_millis(if matches!(outcome, Outcome::Skipped { .. }) {
-            0
-        } else {
-            12_345
-        });
+        let duration = match outcome {
+            Outcome::Skipped { .. } => Duration::ZERO,
+            _ => Duration::from_millis(12_345),
+        };
         self.publish(Event::TaskFinished {
             index,
             name: name.into(),
             outcome,
-            counts,
-            took,
+            counts: counts_as_failure,
+            took: duration,
         })
     }
 
+    // RENAME: publish_judgement
     pub(crate) fn judges(&mut self, index: usize, task: &str, judgement: Judgement) -> Entry {
         self.publish(Event::Judged {
             index,
@@ -186,6 +228,7 @@ impl Script {
         })
     }
 
+    // RENAME: publish_output
     pub(crate) fn output(&mut self, index: usize, node: &str, line: &str) -> Entry {
         self.publish(Event::Output {
             index,
@@ -195,16 +238,18 @@ impl Script {
         })
     }
 
-    pub(crate) fn worked(&mut self, work: Work, on: &str, ms: u64) -> Entry {
-        let began = stamp(self.ms.saturating_sub(ms));
+    /// Publishes an operation that ends now.
+    // RENAME: finish_operation
+    pub(crate) fn worked(&mut self, operation: Work, target: &str, millis: u64) -> Entry {
         self.publish(Event::Worked {
-            work,
-            on: on.into(),
-            began,
-            took: Duration::from_millis(ms),
+            work: operation,
+            on: target.into(),
+            began: stamp(self.elapsed_millis.saturating_sub(millis)),
+            took: Duration::from_millis(millis),
         })
     }
 
+    // RENAME: start_kubeadm
     pub(crate) fn kubeadm(&mut self, node: &str, command: &str) -> Entry {
         let argv = ["kubeadm", command, "--config", "/kind/kubeadm.conf"]
             .map(str::to_owned)
@@ -215,30 +260,25 @@ impl Script {
         })
     }
 
+    // RENAME: publish_kubeadm_line
     pub(crate) fn kubeadm_line(&mut self, node: &str, line: &str) -> Entry {
-        let seen = self.now();
         self.publish(Event::KubeadmLine {
             node: node.into(),
-            seen,
+            seen: self.now(),
             line: line.into(),
         })
     }
 
+    // RENAME: enter_phase
     pub(crate) fn phase(&mut self, node: &str, phase: &str) -> Entry {
-        let seen = self.now();
         self.publish(Event::KubeadmPhase {
             node: node.into(),
-            seen,
+            seen: self.now(),
             phase: phase.into(),
         })
     }
 
-    pub(crate) fn kubeadm_ends(
-        &mut self,
-        node: &str,
-        code: Option<i32>,
-        error: Option<&str>,
-    ) -> Entry {
+    fn finish_kubeadm(&mut self, node: &str, code: Option<i32>, error: Option<&str>) -> Entry {
         let took = Duration::from_secs(9);
         self.publish(Event::KubeadmFinished {
             node: node.into(),
@@ -249,16 +289,12 @@ impl Script {
         })
     }
 
+    // RENAME: publish_member_list
     pub(crate) fn list(&mut self, node: &str, members: Vec<Member>) -> Entry {
-        let seen = self.now();
         let sample = EtcdSample {
-            seen,
             members: Some(members),
-            status: None,
-            error: None,
             gap_ms: Some(50),
-            looks: 1,
-            missed: 0,
+            ..empty_sample(self.now())
         };
         self.publish(Event::Etcd {
             node: node.into(),
@@ -266,22 +302,30 @@ impl Script {
         })
     }
 
-    pub(crate) fn member(&mut self, id: u64, name: &str, moment: Moment) -> Entry {
-        let seen = self.now();
+    /// Publishes the list of the first control plane, in which it is a voter itself.
+    fn list_after_first(&mut self, others: &[Member]) {
+        let mut members = vec![voter(1)];
+        members.extend_from_slice(others);
+        self.list(&name(1), members);
+    }
+
+    // RENAME: publish_milestone
+    pub(crate) fn member(&mut self, id: u64, name: &str, milestone: Moment) -> Entry {
         self.publish(Event::Member {
             id: MemberId(id),
             name: name.into(),
-            moment,
-            seen,
+            moment: milestone,
+            seen: self.now(),
         })
     }
 
     pub(crate) fn finish(mut self, exit: u8) -> Self {
-        let took = Duration::from_millis(self.ms);
+        let took = Duration::from_millis(self.elapsed_millis);
         self.publish(Event::RunFinished { exit, took });
         self
     }
 
+    // RENAME: finish_case
     pub(crate) fn case_finishes(&mut self, index: usize, failed: Option<&str>) -> Entry {
         let took = Duration::from_secs(41);
         self.publish(Event::CaseFinished {
@@ -294,42 +338,37 @@ impl Script {
         })
     }
 
-    /// One control plane exists, and `more` other nodes.
-    pub(crate) fn grown(more: u64) -> Self {
+    /// One control plane exists, and so many nodes that have not joined yet.
+    // RENAME: after_init
+    pub(crate) fn grown(other_nodes: u64) -> Self {
         let mut script = Self::new();
         script.start_case(&[("init", 300), ("join", 300), ("delete", 120)]);
         script.starts(1, "init");
-        for number in 1..=more + 1 {
+
+        for number in 1..=other_nodes + 1 {
             script.worked(Work::CreateNode, &name(number), 200 + number);
             script.worked(Work::Boot, &name(number), 900 + number);
-            let address = Ipv4Addr::new(
-                10,
-                0,
-                u8::try_from(number / 200).expect("few"),
-                u8::try_from(number % 200 + 2).expect("few"),
-            );
             script.publish(Event::NodeUp {
                 node: name(number),
-                address,
+                address: node_address(number),
                 role: None,
             });
         }
         script.worked(Work::CreateNodes, "joinder", 1_600);
+
         script.kubeadm(&name(1), "init");
         script.phase(&name(1), "etcd");
-        script.list(&name(1), vec![member(1, &name(1), false)]);
+        script.list_after_first(&[]);
         script.member(1, &name(1), Moment::Founded);
         script.member(1, &name(1), Moment::Started);
-        script.kubeadm_ends(&name(1), Some(0), None);
+        script.finish_kubeadm(&name(1), Some(0), None);
         script.worked(Work::Init, &name(1), 7_500);
-        script.judges(
-            1,
-            "init",
-            Judgement {
-                wanted: "voters 1".into(),
-                ..judged("members", Verdict::Pass, "voters 1", &[])
-            },
-        );
+
+        let members = Judgement {
+            wanted: "voters 1".into(),
+            ..judged("members", Verdict::Pass, "voters 1", &[])
+        };
+        script.judges(1, "init", members);
         script.ends(1, "init", Outcome::Passed, false);
         script.starts(2, "join");
         script
@@ -341,33 +380,19 @@ impl Script {
         script.kubeadm(&name(2), "join");
         script.kubeadm(&name(3), "join");
         script.phase(&name(3), "check-etcd");
+
         script.phase(&name(2), "etcd");
-        script.list(
-            &name(1),
-            vec![member(1, &name(1), false), member(2, "", true)],
-        );
+        script.list_after_first(&[learner(2, "")]);
         script.member(2, "", Moment::Announced);
-        script.list(
-            &name(1),
-            vec![member(1, &name(1), false), member(2, &name(2), true)],
-        );
+        script.list_after_first(&[learner(2, &name(2))]);
         script.member(2, &name(2), Moment::Started);
-        script.list(
-            &name(1),
-            vec![member(1, &name(1), false), member(2, &name(2), false)],
-        );
+        script.list_after_first(&[voter(2)]);
         script.member(2, &name(2), Moment::Promoted);
-        script.kubeadm_ends(&name(2), Some(0), None);
+        script.finish_kubeadm(&name(2), Some(0), None);
         script.worked(Work::Join, &name(2), 9_200);
+
         script.phase(&name(3), "etcd");
-        script.list(
-            &name(1),
-            vec![
-                member(1, &name(1), false),
-                member(2, &name(2), false),
-                member(3, "", true),
-            ],
-        );
+        script.list_after_first(&[voter(2), learner(3, "")]);
         script.member(3, "", Moment::Announced);
         script
     }
@@ -375,165 +400,129 @@ impl Script {
     fn joined() -> Self {
         let mut script = Self::joining();
         script.member(3, &name(3), Moment::Started);
-        script.list(
-            &name(1),
-            vec![
-                member(1, &name(1), false),
-                member(2, &name(2), false),
-                member(3, &name(3), false),
-            ],
-        );
+        script.list_after_first(&[voter(2), voter(3)]);
         script.member(3, &name(3), Moment::Promoted);
-        script.kubeadm_ends(&name(3), Some(0), None);
+        script.finish_kubeadm(&name(3), Some(0), None);
         script.worked(Work::Join, &name(3), 20_400);
+
         script.worked(Work::Joins, "joinder", 20_500);
         script.worked(Work::Ready, "joinder", 1_700);
-        script.judges(
-            2,
-            "join",
-            judged("members", Verdict::Pass, "voters 3, learners 0", &[]),
-        );
+        script.judge_join("members", Verdict::Pass, "voters 3, learners 0");
         script
     }
 
-    fn deleted(mut self, exit: u8, left: &[&str]) -> Self {
+    /// Publishes a verdict without evidence on the second task, `join`.
+    fn judge_join(&mut self, name: &str, verdict: Verdict, actual: &str) {
+        self.judges(2, "join", judged(name, verdict, actual, &[]));
+    }
+
+    /// Publishes a verdict on the second member's promotion, with the lists that show it.
+    fn judge_promotion(&mut self, verdict: Verdict, actual: &str) {
+        let evidence = [self.seq_of_announcement(), self.seq_of_promotion()];
+        let judgement = judged(
+            &format!("promotion {}", name(2)),
+            verdict,
+            actual,
+            &evidence,
+        );
+        self.judges(2, "join", judgement);
+    }
+
+    fn judge_invariant(&mut self, name: &str, verdict: Verdict, actual: &str, evidence: &[u64]) {
+        let judgement = Judgement {
+            wanted: format!("what {name} wants"),
+            ..judged(name, verdict, actual, evidence)
+        };
+        self.judges(0, INVARIANTS, judgement);
+    }
+
+    fn delete_and_finish(mut self, exit_code: u8, leftovers: &[&str]) -> Self {
         self.starts(3, "delete");
         self.worked(Work::Delete, "joinder", 1_500);
         self.publish(Event::Cleaned {
             removed: vec!["a".into(), "b".into()],
-            left: left.iter().map(|l| (*l).to_owned()).collect(),
+            left: leftovers.iter().copied().map(str::to_owned).collect(),
         });
         self.ends(3, "delete", Outcome::Passed, false);
-        self.finish(exit)
+        self.finish(exit_code)
     }
 
-    /// Everything passes.
     pub(crate) fn passing() -> Self {
         let mut script = Self::joined();
-        let (announced, promoted) = script.evidence();
-        script.judges(
-            2,
-            "join",
-            judged(
-                &format!("promotion {}", name(2)),
-                Verdict::Pass,
-                "400ms (350ms to 450ms)",
-                &[announced, promoted],
-            ),
-        );
+        script.judge_promotion(Verdict::Pass, "400ms (350ms to 450ms)");
         script.ends(2, "join", Outcome::Passed, false);
-        script.deleted(0, &[])
+        script.delete_and_finish(0, &[])
     }
 
     /// A join fails, and with it `members` and a promotion; another promotion is a known failure, and one verdict is inconclusive.
     pub(crate) fn failing() -> Self {
         let mut script = Self::joining();
-        let (announced, promoted) = script.evidence();
-        for at in 1..=25 {
-            script.output(2, &name(3), &format!("line {at} of the output"));
+        for number in 1..=25 {
+            script.output(2, &name(3), &format!("line {number} of the output"));
         }
         script.kubeadm_line(
             &name(3),
             "[etcd] Waiting for the new etcd member to join the cluster",
         );
-        script.kubeadm_ends(
+        script.finish_kubeadm(
             &name(3),
             Some(1),
             Some("error execution phase etcd-join: can only promote a learner member"),
         );
-        script.judges(
-            2,
-            "join",
-            judged("members", Verdict::Fail, "voters 2, learners 1", &[]),
+
+        script.judge_join("members", Verdict::Fail, "voters 2, learners 1");
+        script.judge_promotion(Verdict::Fail, "31.0s");
+        script.judge_join(
+            "promotion of the last",
+            Verdict::Inconclusive,
+            "the sampler missed ticks",
         );
-        script.judges(
-            2,
-            "join",
-            judged(
-                &format!("promotion {}", name(2)),
-                Verdict::Fail,
-                "31.0s",
-                &[announced, promoted],
-            ),
+        script.judge_join(
+            "joins",
+            Verdict::Known,
+            "kubernetes/kubeadm#3317: can only promote a learner",
         );
-        script.judges(
-            2,
-            "join",
-            judged(
-                "promotion of the last",
-                Verdict::Inconclusive,
-                "the sampler missed ticks",
-                &[],
-            ),
-        );
-        script.judges(
-            2,
-            "join",
-            judged(
-                "joins",
-                Verdict::Known,
-                "kubernetes/kubeadm#3317: can only promote a learner",
-                &[],
-            ),
-        );
+
         let reason = format!(
             "1 of 2 joins failed:\n{}: can only promote a learner member",
             name(3)
         );
         script.ends(2, "join", Outcome::Failed { reason }, true);
-        script.deleted(100, &[])
+        script.delete_and_finish(100, &[])
     }
 
     /// An invariant breaks during a join; another one holds, and one could not be observed.
+    // RENAME: with_broken_invariant
     pub(crate) fn broken() -> Self {
         let mut script = Self::joining();
-        let (announced, _) = script.evidence();
-        let of = |name: &str, verdict, saw: &str, evidence: &[u64]| Judgement {
-            wanted: format!("what {name} wants"),
-            ..judged(name, verdict, saw, evidence)
-        };
-        script.judges(
-            0,
-            INVARIANTS,
-            of(
-                "I2 same-list",
-                Verdict::Fail,
-                "for 3.0s they differ",
-                &[announced],
-            ),
+        let evidence = [script.seq_of_announcement()];
+        script.judge_invariant(
+            "I2 same-list",
+            Verdict::Fail,
+            "for 3.0s they differ",
+            &evidence,
         );
         script.ends(2, "join", Outcome::Stopped, false);
         script.starts(3, "delete");
         script.ends(3, "delete", Outcome::Passed, false);
-        script.judges(
-            0,
-            INVARIANTS,
-            of(
-                "I1 one-cluster",
-                Verdict::Pass,
-                "c1, of 3 members",
-                &[announced],
-            ),
+
+        script.judge_invariant(
+            "I1 one-cluster",
+            Verdict::Pass,
+            "c1, of 3 members",
+            &evidence,
         );
-        script.judges(
-            0,
-            INVARIANTS,
-            of(
-                "I6 write-gap",
-                Verdict::Inconclusive,
-                "no client wrote",
-                &[],
-            ),
+        script.judge_invariant(
+            "I6 write-gap",
+            Verdict::Inconclusive,
+            "no client wrote",
+            &[],
         );
-        script.judges(
-            0,
-            INVARIANTS,
-            of(
-                "I12 cause",
-                Verdict::NotApplicable,
-                "no kubeadm failed",
-                &[],
-            ),
+        script.judge_invariant(
+            "I12 cause",
+            Verdict::NotApplicable,
+            "no kubeadm failed",
+            &[],
         );
         script.case_finishes(1, Some("I2 same-list"));
         script.finish(100)
@@ -543,31 +532,27 @@ impl Script {
     pub(crate) fn stopped() -> Self {
         let mut script = Self::joining();
         script.ends(2, "join", Outcome::Stopped, false);
-        script.deleted(143, &[])
+        script.delete_and_finish(143, &[])
     }
 
     /// One verdict is inconclusive.
     pub(crate) fn inconclusive() -> Self {
         let mut script = Self::joined();
-        script.judges(
-            2,
-            "join",
-            judged(
-                "promotion",
-                Verdict::Inconclusive,
-                "no learner was seen in this step",
-                &[],
-            ),
+        script.judge_join(
+            "promotion",
+            Verdict::Inconclusive,
+            "no learner was seen in this step",
         );
         script.ends(2, "join", Outcome::Passed, false);
-        script.deleted(102, &[])
+        script.delete_and_finish(102, &[])
     }
 
     /// A network could not be removed.
+    // RENAME: with_leftovers
     pub(crate) fn left() -> Self {
         let mut script = Self::joined();
         script.ends(2, "join", Outcome::Passed, false);
-        script.deleted(101, &["network joinder: it has endpoints"])
+        script.delete_and_finish(101, &["network joinder: it has endpoints"])
     }
 
     /// A group of a join and a command, both running; the command started last.
@@ -578,16 +563,12 @@ impl Script {
             ("join others", 300),
             ("exec in all", 300),
         ]);
-        if let Some(Entry {
-            event: Event::CaseStarted { tasks, .. },
-            ..
-        }) = script.entries.last_mut()
-        {
-            tasks
-                .iter_mut()
-                .skip(1)
-                .for_each(|task| task.group = Some(1));
+        if let Event::CaseStarted { tasks, .. } = script.last_event_mut() {
+            for task in &mut tasks[1..] {
+                task.group = Some(1);
+            }
         }
+
         script.starts(1, "together");
         script.starts(2, "join others");
         script.starts(3, "exec in all");
@@ -597,81 +578,80 @@ impl Script {
     /// Three cases of a matrix: passed, failed, and one without a result.
     pub(crate) fn matrix() -> Self {
         let mut script = Self::new();
-        for (at, order) in ["serial", "parallel", "it's all"].iter().enumerate() {
-            let case = format!("parallel order={order}");
-            script.case(
-                (at + 1, 3),
-                &case,
-                &[("order", order)],
-                &[("init", 300), ("delete", 120)],
-            );
-            script.starts(1, "init");
-            let outcome = if at == 1 {
-                Outcome::TimedOut {
-                    limit: Duration::from_mins(5),
-                }
-            } else {
-                Outcome::Passed
-            };
-            script.ends(1, "init", outcome, at == 1);
-            if at < 2 {
-                script.starts(2, "delete");
-                script.ends(2, "delete", Outcome::Passed, false);
-                script.case_finishes(at + 1, (at == 1).then_some("init"));
-            } else {
-                script.ends(2, "delete", Outcome::Stopped, false);
-            }
-        }
+        script.init_matrix_case(1, "serial", Outcome::Passed);
+        script.starts(2, "delete");
+        script.ends(2, "delete", Outcome::Passed, false);
+        script.case_finishes(1, None);
+
+        script.init_matrix_case(
+            2,
+            "parallel",
+            Outcome::TimedOut {
+                limit: Duration::from_mins(5),
+            },
+        );
+        script.starts(2, "delete");
+        script.ends(2, "delete", Outcome::Passed, false);
+        script.case_finishes(2, Some("init"));
+
+        script.init_matrix_case(3, "it's all", Outcome::Passed);
+        script.ends(2, "delete", Outcome::Stopped, false);
         script.finish(130)
+    }
+
+    /// Starts one of three cases, and runs its task `init`.
+    fn init_matrix_case(&mut self, index: usize, order: &str, outcome: Outcome) {
+        let name = format!("parallel order={order}");
+        self.case(
+            (index, 3),
+            &name,
+            &[("order", order)],
+            &[("init", 300), ("delete", 120)],
+        );
+
+        let failed = !outcome.passed();
+        self.starts(1, "init");
+        self.ends(1, "init", outcome, failed);
     }
 
     /// Ten rounds of one case: eight passed, one failed, one was inconclusive.
     pub(crate) fn rounds() -> Self {
         let mut script = Self::new();
-        for at in 1..=10 {
+        for number in 1..=10 {
+            let fails = number == 4;
+            let is_inconclusive = number == 7;
+
             script.case(
-                (at, 10),
-                &format!("parallel round {at}"),
+                (number, 10),
+                &format!("parallel round {number}"),
                 &[],
                 &[("join", 300)],
             );
-            if let Some(Entry {
-                event: Event::CaseStarted { round, rounds, .. },
-                ..
-            }) = script.entries.last_mut()
-            {
-                (*round, *rounds) = (u32::try_from(at).expect("small"), 10);
+            if let Event::CaseStarted { round, rounds, .. } = script.last_event_mut() {
+                *round = u32::try_from(number).expect("small");
+                *rounds = 10;
             }
+
             script.starts(1, "join");
-            script.worked(Work::Joins, "joinder", 20_000 + 100 * at as u64);
-            if at == 4 {
-                script.judges(
-                    1,
-                    "join",
-                    judged("members", Verdict::Fail, "voters 2, learners 1", &[]),
-                );
+            script.worked(Work::Joins, "joinder", 20_000 + 100 * number as u64);
+            if fails {
+                let members = judged("members", Verdict::Fail, "voters 2, learners 1", &[]);
+                script.judges(1, "join", members);
             }
-            if at == 7 {
-                script.judges(
-                    1,
-                    "join",
-                    judged(
-                        "promotion",
-                        Verdict::Inconclusive,
-                        "no learner was seen in this step",
-                        &[],
-                    ),
+            if is_inconclusive {
+                let promotion = judged(
+                    "promotion",
+                    Verdict::Inconclusive,
+                    "no learner was seen in this step",
+                    &[],
                 );
+                script.judges(1, "join", promotion);
             }
-            script.ends(1, "join", Outcome::Passed, at == 4);
-            script.case_finishes(at, (at == 4).then_some("join"));
-            if at == 7
-                && let Some(Entry {
-                    event: Event::CaseFinished { inconclusive, .. },
-                    ..
-                }) = script.entries.last_mut()
-            {
-                *inconclusive = true;
+            script.ends(1, "join", Outcome::Passed, fails);
+
+            script.case_finishes(number, fails.then_some("join"));
+            if let Event::CaseFinished { inconclusive, .. } = script.last_event_mut() {
+                *inconclusive = is_inconclusive;
             }
         }
         script.finish(100)
@@ -715,26 +695,51 @@ impl Script {
         script.finish(100)
     }
 
-    /// Numbers of the events with lists that show the second member as a learner and as a voter.
-    fn evidence(&self) -> (u64, u64) {
-        let shows = |learner: bool, entry: &&Entry| matches!(&entry.event, Event::Etcd { sample, .. } if sample.members.iter().flatten().any(|m| m.id.0 == 2 && m.learner == learner));
-        let first = |learner| {
-            self.entries
-                .iter()
-                .find(|entry| shows(learner, entry))
-                .expect("it joined")
-                .seq
-        };
-        (first(true), first(false))
+    fn last_event_mut(&mut self) -> &mut Event {
+        &mut self.entries.last_mut().expect("an event").event
+    }
+
+    fn seq_of_announcement(&self) -> u64 {
+        self.seq_of_first_list_with(&learner(2, ""))
+    }
+
+    fn seq_of_promotion(&self) -> u64 {
+        self.seq_of_first_list_with(&voter(2))
+    }
+
+    fn seq_of_first_list_with(&self, member: &Member) -> u64 {
+        for entry in &self.entries {
+            if let Event::Etcd { sample, .. } = &entry.event
+                && let Some(members) = &sample.members
+                && members.contains(member)
+            {
+                return entry.seq;
+            }
+        }
+        panic!("no list has {member:?}")
     }
 }
 
-/// A member of a list, with the address that `grown` gives its node.
-fn member(id: u64, name: &str, learner: bool) -> Member {
+fn node_address(number: u64) -> Ipv4Addr {
+    let subnet = u8::try_from(number / 200).expect("few");
+    let host = u8::try_from(number % 200 + 2).expect("few");
+    Ipv4Addr::new(10, 0, subnet, host)
+}
+
+/// The member of the node with this number.
+fn voter(number: u64) -> Member {
     Member {
-        id: MemberId(id),
+        id: MemberId(number),
+        name: name(number),
+        peer_urls: vec![format!("https://{}:2380", node_address(number))],
+        learner: false,
+    }
+}
+
+fn learner(number: u64, name: &str) -> Member {
+    Member {
         name: name.into(),
-        peer_urls: vec![format!("https://10.0.0.{}:2380", id + 2)],
-        learner,
+        learner: true,
+        ..voter(number)
     }
 }

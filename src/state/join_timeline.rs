@@ -5,228 +5,273 @@ use std::time::Duration;
 use crate::event::SpanKind;
 use crate::sys::clock::Stamp;
 
-/// A span of a join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: JoinSpan
 pub struct Stretch {
-    /// What it was spent on.
     pub kind: SpanKind,
-    /// When it began.
     pub began: Stamp,
-    /// How long it took.
+    // RENAME: duration
     pub took: Duration,
 }
 
-/// Everything observed of a node's join: its parts in kubeadm's output, and moments from other sources.
-#[derive(Clone, Debug, Default)]
-pub struct Passage {
-    /// When each kubeadm command began; a staged join has three.
-    pub began: Vec<Stamp>,
-    /// When each of them ended.
-    pub ended: Vec<Stamp>,
-    /// Parts of the join whose begin kubeadm's output shows, in order.
-    pub marks: Vec<(Stamp, SpanKind)>,
-    /// When its member had a name.
-    pub started: Option<Stamp>,
-    /// When its member became a voter.
-    pub promoted: Option<Stamp>,
-    /// When its member began to serve clients, according to its log.
-    pub serving: Option<Stamp>,
-    /// Starts of its API server.
-    pub api_servers: Vec<Stamp>,
-    /// When its Node object was Ready.
-    pub ready: Option<Stamp>,
+/// The start of a span, which lasts until the next one starts.
+#[derive(Clone, Copy, Debug)]
+struct SpanStart {
+    time: Stamp,
+    kind: SpanKind,
 }
 
-impl Passage {
-    /// Adds a mark, unless it repeats the last one.
-    pub fn mark(&mut self, at: Stamp, mark: SpanKind) {
-        if self.marks.last().is_none_or(|(_, last)| *last != mark) {
-            self.marks.push((at, mark));
+impl SpanStart {
+    fn new(time: Stamp, kind: SpanKind) -> Self {
+        Self { time, kind }
+    }
+}
+
+/// Everything observed of a node's join.
+#[derive(Clone, Debug, Default)]
+pub(super) struct JoinTimeline {
+    /// When each kubeadm command began; a staged join has three.
+    pub(super) command_starts: Vec<Stamp>,
+    pub(super) command_ends: Vec<Stamp>,
+    /// The spans whose start kubeadm's output shows, in order.
+    output_marks: Vec<SpanStart>,
+    /// When its member had a name.
+    pub(super) member_started: Option<Stamp>,
+    pub(super) member_promoted: Option<Stamp>,
+    /// When its member began to serve clients, according to its log.
+    pub(super) member_serving: Option<Stamp>,
+    pub(super) api_server_starts: Vec<Stamp>,
+    pub(super) node_ready: Option<Stamp>,
+}
+
+impl JoinTimeline {
+    /// Records that kubeadm's output shows a span, unless that is the current one.
+    pub(super) fn add_mark(&mut self, time: Stamp, kind: SpanKind) {
+        if self
+            .output_marks
+            .last()
+            .is_none_or(|last| last.kind != kind)
+        {
+            self.output_marks.push(SpanStart::new(time, kind));
         }
     }
 
-    /// The whole join, from the first kubeadm's start until Ready or, if that was not seen, until the last kubeadm's end.
-    pub fn whole(&self) -> Option<Stretch> {
-        let (began, ended) = (*self.began.first()?, *self.ended.last()?);
-        let end = self.ready.map_or(ended, |ready| ready.max(ended));
+    /// The whole join; `None` until a kubeadm command has ended.
+    pub(super) fn total_span(&self) -> Option<Stretch> {
+        let began = *self.command_starts.first()?;
         Some(Stretch {
             kind: SpanKind::Join,
             began,
-            took: end.since(began),
+            took: self.end()?.since(began),
         })
     }
 
-    /// What the node's join spent its time on, in order and without gaps; unexplained time is [`SpanKind::Rest`].
-    pub fn stretches(&self) -> Vec<Stretch> {
-        let Some(&ended) = self.ended.last() else {
+    /// What the join spent its time on, in order and without gaps; unexplained time is [`SpanKind::Rest`].
+    pub(super) fn spans(&self) -> Vec<Stretch> {
+        let Some(join_end) = self.end() else {
             return Vec::new();
         };
-        let end = self.ready.map_or(ended, |ready| ready.max(ended));
-        let turns = self.turns();
-        let mut all: Vec<Stretch> = Vec::new();
-        for (at, (began, kind)) in turns.iter().enumerate() {
-            let until = turns.get(at + 1).map_or(end, |(next, _)| *next).min(end);
-            let took = until.since(*began);
-            match all.last_mut() {
-                _ if took.is_zero() => {}
-                Some(last) if last.kind == *kind => last.took += took,
-                _ => all.push(Stretch {
-                    kind: *kind,
-                    began: *began,
-                    took,
+        let starts = self.span_starts();
+
+        let mut spans: Vec<Stretch> = Vec::new();
+        for (index, start) in starts.iter().enumerate() {
+            let end = starts
+                .get(index + 1)
+                .map_or(join_end, |next| next.time.min(join_end));
+            let duration = end.since(start.time);
+            if duration.is_zero() {
+                continue;
+            }
+
+            match spans.last_mut() {
+                Some(previous) if previous.kind == start.kind => previous.took += duration,
+                _ => spans.push(Stretch {
+                    kind: start.kind,
+                    began: start.time,
+                    took: duration,
                 }),
             }
         }
-        all
+        spans
     }
 
-    /// What the time is spent on, each with its begin.
-    fn turns(&self) -> Vec<(Stamp, SpanKind)> {
-        let mut turns: Vec<(Stamp, SpanKind)> = Vec::new();
-        let last = self.ended.last();
-        for (run, at) in self.began.iter().enumerate() {
-            // In a staged join, the later kubeadm commands continue with the files of the first one.
-            turns.push((
-                *at,
-                if run == 0 {
-                    SpanKind::Preflight
-                } else {
-                    SpanKind::Prepare
-                },
-            ));
+    /// When the last kubeadm command has ended, and the node is Ready if that was observed.
+    fn end(&self) -> Option<Stamp> {
+        let kubeadm_end = *self.command_ends.last()?;
+        Some(
+            self.node_ready
+                .map_or(kubeadm_end, |ready| ready.max(kubeadm_end)),
+        )
+    }
+
+    /// Sorted by time. Of two starts at the same time, the one that is added later wins.
+    fn span_starts(&self) -> Vec<SpanStart> {
+        let mut starts = Vec::new();
+        self.add_command_spans(&mut starts);
+        self.add_output_spans(&mut starts);
+        self.add_member_spans(&mut starts);
+        self.add_api_server_restarts(&mut starts);
+        starts.sort_by_key(|start| start.time);
+
+        // kubeadm did not wait for what happened after its end
+        if let Some(kubeadm_end) = self.command_ends.last() {
+            starts.retain(|start| {
+                start.time < *kubeadm_end || start.kind == SpanKind::ReadinessFloor
+            });
         }
-        for (run, at) in self.ended.iter().enumerate() {
-            let kind = match (Some(at) == last, run) {
-                (true, _) => SpanKind::ReadinessFloor,
-                // after the first of three commands, joinder holds the node back until it may use the learner slot
-                (false, 0) => SpanKind::SlotWait,
-                (false, _) => SpanKind::Rest,
+        starts
+    }
+
+    fn add_command_spans(&self, starts: &mut Vec<SpanStart>) {
+        for (index, time) in self.command_starts.iter().enumerate() {
+            // in a staged join, the later kubeadm commands continue with the files of the first one
+            let kind = if index == 0 {
+                SpanKind::Preflight
+            } else {
+                SpanKind::Prepare
             };
-            turns.push((*at, kind));
+            starts.push(SpanStart::new(*time, kind));
         }
-        for (at, mark) in &self.marks {
+
+        for (index, time) in self.command_ends.iter().enumerate() {
+            let kind = if Some(time) == self.command_ends.last() {
+                SpanKind::ReadinessFloor
+            } else if index == 0 {
+                // after the first of three commands, joinder holds the node back until it may use the learner slot
+                SpanKind::SlotWait
+            } else {
+                SpanKind::Rest
+            };
+            starts.push(SpanStart::new(*time, kind));
+        }
+    }
+
+    fn add_output_spans(&self, starts: &mut Vec<SpanStart>) {
+        let preparation_start = self.first_mark(SpanKind::Prepare);
+        for mark in &self.output_marks {
             // fetching the configuration again belongs to the preparation
-            let again = *mark == SpanKind::Preflight
-                && self
-                    .first(SpanKind::Prepare)
-                    .is_some_and(|first| first < *at);
-            turns.push((*at, if again { SpanKind::Prepare } else { *mark }));
+            let is_repeated_fetch = mark.kind == SpanKind::Preflight
+                && preparation_start.is_some_and(|start| start < mark.time);
+            let kind = if is_repeated_fetch {
+                SpanKind::Prepare
+            } else {
+                mark.kind
+            };
+            starts.push(SpanStart::new(mark.time, kind));
         }
-        let announced = self.first(SpanKind::EtcdStart);
-        let promoted = self
-            .first(SpanKind::EtcdPublish)
-            .into_iter()
-            .chain(self.promoted)
-            .min();
-        let bootstrapping = self
-            .marks
-            .iter()
-            .rev()
-            .find(|(_, mark)| *mark == SpanKind::KubeletCertificate)
-            .map(|(at, _)| *at);
-        if let Some(announced) = announced {
-            // kubeadm 1.34.0 does not report the start of the member, only its promotion
-            let started = self
-                .started
-                .into_iter()
-                .chain(promoted)
-                .min()
-                .map(|at| at.max(announced));
-            turns.extend(started.map(|at| (at, SpanKind::Promotion)));
-            turns.extend(promoted.map(|at| (at.max(announced), SpanKind::EtcdPublish)));
+    }
+
+    fn add_member_spans(&self, starts: &mut Vec<SpanStart>) {
+        let Some(announced) = self.first_mark(SpanKind::EtcdStart) else {
+            return;
+        };
+        let promoted = earliest(self.first_mark(SpanKind::EtcdPublish), self.member_promoted);
+
+        // kubeadm 1.34.0 does not report the start of the member, only its promotion
+        if let Some(started) = earliest(self.member_started, promoted) {
+            starts.push(SpanStart::new(started.max(announced), SpanKind::Promotion));
+        }
+
+        if let Some(promoted) = promoted {
+            starts.push(SpanStart::new(
+                promoted.max(announced),
+                SpanKind::EtcdPublish,
+            ));
             // kubeadm continues once all members serve; the time after that has no name
-            turns.extend(self.serving_late(promoted).map(|at| (at, SpanKind::Rest)));
-        }
-        if let Some(at) = bootstrapping {
-            // the last restart of the API server while kubeadm waits for it
-            let restart = self
-                .api_servers
-                .iter()
-                .skip(1)
-                .rev()
-                .find(|start| **start > at);
-            if let Some(start) = restart {
-                turns.retain(|(turn, kind)| *kind != SpanKind::KubeletCertificate || turn >= start);
-                turns.push((at, SpanKind::ApiServerRestarts));
-                turns.push((*start, SpanKind::KubeletCertificate));
+            if let Some(serving) = self.awaited_serving_time(promoted) {
+                starts.push(SpanStart::new(serving, SpanKind::Rest));
             }
         }
-        turns.sort_by_key(|(at, _)| *at);
-        // kubeadm did not wait for what happened after its end
-        turns.retain(|(at, kind)| {
-            last.is_none_or(|last| at < last) || *kind == SpanKind::ReadinessFloor
+    }
+
+    /// If the API server restarted while kubeadm waited for the kubelet's certificate, the wait up to the last restart is due to that.
+    fn add_api_server_restarts(&self, starts: &mut Vec<SpanStart>) {
+        let Some(wait) = self
+            .output_marks
+            .iter()
+            .rfind(|mark| mark.kind == SpanKind::KubeletCertificate)
+        else {
+            return;
+        };
+        let mut restarts = self.api_server_starts.iter().copied().skip(1);
+        let Some(last_restart) = restarts.rfind(|restart| *restart > wait.time) else {
+            return;
+        };
+
+        starts.retain(|start| {
+            start.kind != SpanKind::KubeletCertificate || start.time >= last_restart
         });
-        turns
+        starts.push(SpanStart::new(wait.time, SpanKind::ApiServerRestarts));
+        starts.push(SpanStart::new(last_restart, SpanKind::KubeletCertificate));
     }
 
     /// When its member began to serve, if kubeadm waited for that after the promotion.
-    fn serving_late(&self, promoted: Option<Stamp>) -> Option<Stamp> {
-        let promoted = promoted?;
-        let next = self
-            .marks
+    fn awaited_serving_time(&self, promoted: Stamp) -> Option<Stamp> {
+        let next_mark = self
+            .output_marks
             .iter()
-            .find(|(at, mark)| *at > promoted && *mark != SpanKind::EtcdPublish)
-            .map(|(at, _)| *at);
-        self.serving
-            .filter(|at| *at > promoted && next.is_none_or(|next| *at < next))
+            .find(|mark| mark.time > promoted && mark.kind != SpanKind::EtcdPublish);
+        self.member_serving.filter(|serving| {
+            *serving > promoted && next_mark.is_none_or(|next| *serving < next.time)
+        })
     }
 
-    fn first(&self, wanted: SpanKind) -> Option<Stamp> {
-        self.marks
-            .iter()
-            .find(|(_, mark)| *mark == wanted)
-            .map(|(at, _)| *at)
+    fn first_mark(&self, kind: SpanKind) -> Option<Stamp> {
+        let mark = self.output_marks.iter().find(|mark| mark.kind == kind)?;
+        Some(mark.time)
     }
+}
+
+fn earliest(first: Option<Stamp>, second: Option<Stamp>) -> Option<Stamp> {
+    [first, second].into_iter().flatten().min()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::fixture::at_millis;
 
-    fn at(ms: u64) -> Stamp {
-        Stamp {
-            mono: ms * 1_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    fn passage(marks: &[(u64, SpanKind)]) -> Passage {
-        let mut passage = Passage {
-            began: vec![at(0)],
-            ..Passage::default()
+    fn with_marks(marks: &[(u64, SpanKind)]) -> JoinTimeline {
+        let mut timeline = JoinTimeline {
+            command_starts: vec![at_millis(0)],
+            ..JoinTimeline::default()
         };
-        for (ms, mark) in marks {
-            passage.mark(at(*ms), *mark);
+        for (millis, kind) in marks {
+            timeline.add_mark(at_millis(*millis), *kind);
         }
-        passage
+        timeline
     }
 
-    fn shown(passage: &Passage) -> Vec<(&'static str, u128)> {
-        let all = passage.stretches();
-        let whole = passage.whole().expect("it ended");
-        let sum: Duration = all.iter().map(|stretch| stretch.took).sum();
-        assert_eq!(sum, whole.took, "they fill the whole: {all:?}");
-        for pair in all.windows(2) {
+    /// The name and milliseconds of each span. Asserts that they fill the join without gaps.
+    fn checked_spans(timeline: &JoinTimeline) -> Vec<(&'static str, u128)> {
+        let spans = timeline.spans();
+        let total = timeline.total_span().expect("it ended");
+
+        let sum: Duration = spans.iter().map(|span| span.took).sum();
+        assert_eq!(sum, total.took, "they fill the whole: {spans:?}");
+        for pair in spans.windows(2) {
             assert_eq!(
                 pair[1].began.since(pair[0].began),
                 pair[0].took,
-                "one after the other: {all:?}"
+                "one after the other: {spans:?}"
             );
         }
-        all.iter()
-            .map(|stretch| (stretch.kind.as_str(), stretch.took.as_millis()))
+
+        spans
+            .iter()
+            .map(|span| (span.kind.as_str(), span.took.as_millis()))
             .collect()
     }
 
     /// The second of two parallel joins, in milliseconds as measured on 2 cores with kubeadm 1.36.3.
-    fn second() -> Passage {
-        Passage {
-            ended: vec![at(18_308)],
-            started: Some(at(8_810)),
-            promoted: Some(at(9_252)),
-            serving: Some(at(9_260)),
-            ready: Some(at(20_000)),
-            ..passage(&[
+    fn second_parallel_join() -> JoinTimeline {
+        JoinTimeline {
+            command_ends: vec![at_millis(18_308)],
+            member_started: Some(at_millis(8_810)),
+            member_promoted: Some(at_millis(9_252)),
+            member_serving: Some(at_millis(9_260)),
+            node_ready: Some(at_millis(20_000)),
+            ..with_marks(&[
                 (144, SpanKind::Discovery),
                 (158, SpanKind::Preflight),
                 (201, SpanKind::Prepare),
@@ -242,9 +287,9 @@ mod tests {
     }
 
     #[test]
-    fn the_time_of_a_join_is_told_by_name() {
+    fn the_time_of_a_join_is_split_into_named_spans() {
         assert_eq!(
-            shown(&second()),
+            checked_spans(&second_parallel_join()),
             [
                 ("preflight", 144),
                 ("discovery", 14),
@@ -263,30 +308,31 @@ mod tests {
 
     #[test]
     fn a_publish_timeout_and_restarts_of_the_api_server_have_their_names() {
-        let mut passage = second();
-        passage.serving = None;
-        passage
-            .marks
-            .iter_mut()
-            .skip(6)
-            .for_each(|(at, _)| at.mono += 7_000_000_000);
-        passage.marks.last_mut().expect("marks").0.mono += 20_000_000_000;
-        passage.ended = vec![at(46_000)];
-        passage.ready = None;
+        let mut timeline = second_parallel_join();
+        timeline.member_serving = None;
+        for mark in &mut timeline.output_marks[6..] {
+            mark.time.mono += 7_000_000_000;
+        }
+        timeline.output_marks.last_mut().expect("marks").time.mono += 20_000_000_000;
+        timeline.command_ends = vec![at_millis(46_000)];
+        timeline.node_ready = None;
         // started with kubeadm, and again while the kubelet waits for it
-        passage.api_servers = vec![at(1_300), at(20_000), at(40_000)];
-        let all = shown(&passage);
-        assert!(all.contains(&("etcd-publish", 7_028)), "{all:?}");
-        assert!(all.contains(&("api-server-restarts", 23_727)), "{all:?}");
-        assert_eq!(all.last(), Some(&("readiness-floor", 723)));
+        timeline.api_server_starts = vec![at_millis(1_300), at_millis(20_000), at_millis(40_000)];
+        let spans = checked_spans(&timeline);
+        assert!(spans.contains(&("etcd-publish", 7_028)), "{spans:?}");
+        assert!(
+            spans.contains(&("api-server-restarts", 23_727)),
+            "{spans:?}"
+        );
+        assert_eq!(spans.last(), Some(&("readiness-floor", 723)));
     }
 
     #[test]
     fn a_staged_join_waits_for_its_ticket_between_its_parts() {
-        let staged = Passage {
-            began: vec![at(0), at(5_000), at(8_000)],
-            ended: vec![at(1_000), at(7_900), at(9_000)],
-            ..passage(&[
+        let staged = JoinTimeline {
+            command_starts: vec![at_millis(0), at_millis(5_000), at_millis(8_000)],
+            command_ends: vec![at_millis(1_000), at_millis(7_900), at_millis(9_000)],
+            ..with_marks(&[
                 (100, SpanKind::Prepare),
                 (5_400, SpanKind::EtcdStart),
                 (6_400, SpanKind::EtcdPublish),
@@ -294,7 +340,7 @@ mod tests {
             ])
         };
         assert_eq!(
-            shown(&staged),
+            checked_spans(&staged),
             [
                 ("preflight", 100),
                 ("prepare", 900),
@@ -310,23 +356,23 @@ mod tests {
     }
 
     #[test]
-    fn a_join_that_failed_or_hardly_began_is_told_as_far_as_it_came() {
-        let refused = Passage {
-            ended: vec![at(121_000)],
-            ..passage(&[(500, SpanKind::Prepare), (1_000, SpanKind::SlotWait)])
+    fn a_join_that_failed_early_has_spans_as_far_as_it_came() {
+        let refused = JoinTimeline {
+            command_ends: vec![at_millis(121_000)],
+            ..with_marks(&[(500, SpanKind::Prepare), (1_000, SpanKind::SlotWait)])
         };
         assert_eq!(
-            shown(&refused),
+            checked_spans(&refused),
             [("preflight", 500), ("prepare", 500), ("slot-wait", 120_000)]
         );
         assert_eq!(
-            shown(&Passage {
-                ended: vec![at(10)],
-                ..passage(&[])
+            checked_spans(&JoinTimeline {
+                command_ends: vec![at_millis(10)],
+                ..with_marks(&[])
             }),
             [("preflight", 10)]
         );
-        assert_eq!(passage(&[]).stretches(), [], "it has not ended");
-        assert_eq!(Passage::default().whole(), None);
+        assert_eq!(with_marks(&[]).spans(), [], "it has not ended");
+        assert_eq!(JoinTimeline::default().total_span(), None);
     }
 }

@@ -4,57 +4,46 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use crate::event::SpanKind;
+use super::bounded::push_bounded;
 use crate::event::upstream::etcd::Refusal;
 use crate::event::upstream::kubeadm;
+use crate::event::{Entry, SpanKind};
 use crate::sys::clock::Stamp;
 
 /// Last lines that are kept of a failed command.
-const TAIL: usize = 15;
-
-/// Moments in the life of a node; those of its member are in `Life`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
-    /// A kubeadm command began.
-    KubeadmStarted,
-    /// It ended.
-    KubeadmFinished,
-    /// The kubelet has its certificate.
-    KubeletCertificate,
-    /// The Node object exists.
-    Registered,
-    /// It is Ready.
-    Ready,
-}
+const MAX_LAST_LINES: usize = 15;
 
 /// One kubeadm command on a node.
 #[derive(Clone, Debug, Default)]
 pub struct KubeadmRun {
     /// `init`, `join`.
     pub command: String,
-    /// When it began.
     pub began: Stamp,
-    /// When it ended.
     pub ended: Option<Stamp>,
     /// Its exit code; `None` while it runs, and when it was killed.
+    // RENAME: exit_code
     pub code: Option<i32>,
-    /// Its error message.
     pub error: Option<String>,
-    /// How long it ran.
+    // RENAME: duration
     pub took: Duration,
     /// Number of the event that shows its end.
+    // RENAME: end_seq
     pub seq: u64,
     /// The phases that it announced.
     pub phases: Vec<(String, Stamp)>,
     /// When the learner slot was first refused to it, and how often.
+    // RENAME: slot_refusals
     pub refused: Option<(Stamp, u32)>,
     /// The parts of a join that its lines have shown, each with the time of the last such line.
+    // RENAME: span_marks
     pub marks: BTreeMap<SpanKind, Stamp>,
     /// When it first set out to add its etcd member.
+    // RENAME: first_add_attempt
     pub first_add: Option<Stamp>,
     /// Whether etcd has refused to add its member, according to etcd's words in any line, or to the proxy.
     pub add_was_refused: bool,
     /// Its last lines; empty if it passed.
+    // RENAME: last_lines
     pub tail: VecDeque<String>,
 }
 
@@ -70,62 +59,85 @@ impl KubeadmRun {
 
     /// When it ended, if it is a `kubeadm join`.
     pub fn join_ended(&self) -> Option<Stamp> {
-        self.ended.filter(|_| self.command == "join")
+        if self.command == "join" {
+            self.ended
+        } else {
+            None
+        }
     }
 
-    /// Whether it succeeded.
     pub fn passed(&self) -> bool {
         self.code == Some(0)
     }
 
     /// The phase that its error names, or else the last one that it announced.
     pub fn phase(&self) -> Option<&str> {
-        let announced = self.phases.last().map(|(phase, _)| phase.as_str());
-        self.error
-            .as_deref()
-            .and_then(kubeadm::failed_phase)
-            .or(announced)
+        let failed = self.error.as_deref().and_then(kubeadm::failed_phase);
+        let last_announced = self.phases.last().map(|(phase, _)| phase.as_str());
+        failed.or(last_announced)
     }
 
-    pub(super) fn line(&mut self, seen: Stamp, line: &str) {
-        self.note_progress(seen, line);
+    /// `entry` is the event that shows its end.
+    pub(super) fn finish(
+        &mut self,
+        entry: &Entry,
+        exit_code: Option<i32>,
+        error: Option<String>,
+        duration: Duration,
+    ) {
+        self.ended = Some(entry.at);
+        self.seq = entry.seq;
+        self.code = exit_code;
+        self.error = error;
+        self.took = duration;
+
+        if self.passed() {
+            self.tail.clear();
+        }
+    }
+
+    pub(super) fn record_line(&mut self, time: Stamp, line: &str) {
+        self.track_progress(time, line);
+
         // the etcd client's JSON lines between kubeadm's lines only repeat what those say
         if line.starts_with('{') {
             return;
         }
+
         if Refusal::in_text(line) == Some(Refusal::TooManyLearners) {
-            self.refused.get_or_insert((seen, 0)).1 += 1;
+            let (_, count) = self.refused.get_or_insert((time, 0));
+            *count += 1;
         }
-        // After an error kubeadm prints the stack: functions and files, which have no spaces.
-        if line.contains('.') && !line.contains(' ') {
-            return;
+
+        // after an error kubeadm prints the stack: functions and files, which have no spaces
+        let is_stack = line.contains('.') && !line.contains(' ');
+        if !is_stack {
+            push_bounded(&mut self.tail, line.to_owned(), MAX_LAST_LINES);
         }
-        if self.tail.len() == TAIL {
-            self.tail.pop_front();
-        }
-        self.tail.push_back(line.to_owned());
     }
 
-    fn note_progress(&mut self, seen: Stamp, line: &str) {
-        if let Some(part) = kubeadm::part(line) {
-            self.marks.insert(part, seen);
+    fn track_progress(&mut self, time: Stamp, line: &str) {
+        if let Some(kind) = kubeadm::part(line) {
+            self.marks.insert(kind, time);
         }
         if line.contains(kubeadm::ADDING_MEMBER) {
-            self.first_add.get_or_insert(seen);
+            self.first_add.get_or_insert(time);
         }
-
-        let refusal = Refusal::in_text(line);
-        self.add_was_refused |= matches!(
-            refusal,
-            Some(Refusal::TooManyLearners | Refusal::UnhealthyCluster | Refusal::NotEnoughStarted)
-        );
+        if let Some(
+            Refusal::TooManyLearners | Refusal::UnhealthyCluster | Refusal::NotEnoughStarted,
+        ) = Refusal::in_text(line)
+        {
+            self.add_was_refused = true;
+        }
     }
 
     /// Why it failed; `None` while it runs, and if it passed.
     pub fn failure(&self) -> Option<Cow<'_, str>> {
-        self.ended?;
+        if self.ended.is_none() || self.passed() {
+            return None;
+        }
+
         match (&self.error, self.code) {
-            (_, Some(0)) => None,
             (Some(error), _) => Some(error.into()),
             (None, Some(code)) => Some(format!("exit code {code} without an error message").into()),
             (None, None) => Some("its result was not recorded".into()),
@@ -150,7 +162,7 @@ mod tests {
         ];
         let mut run = KubeadmRun::default();
         for line in errors.into_iter().chain(stack) {
-            run.line(Stamp::default(), line);
+            run.record_line(Stamp::default(), line);
         }
         assert_eq!(run.tail, errors);
     }

@@ -5,94 +5,160 @@ use std::fmt;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::{KubeadmRun, Step, Stretch};
-use crate::event::{EtcdMetrics, EtcdSample, EtcdWord, Member, MemberId, MemberStatus, Work};
+use super::bounded::push_bounded;
+use super::{KubeadmRun, Stretch};
+use crate::event::{
+    Entry, EtcdMetrics, EtcdSample, EtcdWord, Member, MemberId, MemberStatus, Notice, Work,
+};
 use crate::sys::clock::Stamp;
 
 /// Maximum number of etcd processes that are kept of each node.
-const MOST_PROCESSES: usize = 100;
+const MAX_ETCD_PROCESSES: usize = 100;
+/// Lines of kubeadm that are kept of each node; a join writes about 500.
+const MAX_KUBEADM_LINES: usize = 4_000;
 
-/// A value that a node reports with each sample.
+/// A value that a node reports with each sample, and since when it has not changed.
 #[derive(Clone, Debug)]
+// RENAME: StableValue
 pub struct Held<T> {
-    /// The value.
     pub value: T,
     /// When it was first reported.
     pub since: Stamp,
-    /// When it was last reported.
+    // RENAME: last_reported
     pub last: Stamp,
-    /// The event that shows it.
+    /// The last event that shows it.
     pub seq: u64,
-    /// In how many samples it was reported.
+    // RENAME: sample_count
     pub samples: u32,
 }
 
-/// One node.
+impl<T> Held<T> {
+    /// The state after a sample has reported `value`: `previous` continues if its value is the same.
+    fn update(
+        previous: Option<Self>,
+        value: T,
+        is_same: impl Fn(&T, &T) -> bool,
+        time: Stamp,
+        seq: u64,
+    ) -> Self {
+        match previous {
+            Some(previous) if is_same(&previous.value, &value) => Self {
+                value,
+                since: previous.since,
+                last: time,
+                seq,
+                samples: previous.samples.saturating_add(1),
+            },
+            _ => Self {
+                value,
+                since: time,
+                last: time,
+                seq,
+                samples: 1,
+            },
+        }
+    }
+}
+
+/// A point on a node's way into the cluster. Its etcd member has milestones of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: NodeMilestone
+pub enum Step {
+    KubeadmStarted,
+    KubeadmFinished,
+    /// The kubelet has its certificate.
+    KubeletCertificate,
+    /// The Node object exists.
+    Registered,
+    Ready,
+}
+
+impl Step {
+    pub(super) fn from_notice(notice: &Notice) -> Option<Self> {
+        match notice {
+            Notice::KubeletCertificate => Some(Self::KubeletCertificate),
+            Notice::NodeRegistered => Some(Self::Registered),
+            Notice::NodeReady => Some(Self::Ready),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct NodeState {
     /// Its fixed address.
     pub address: Option<Ipv4Addr>,
+    /// When its container was created.
+    pub(super) created: Option<Stamp>,
+    /// When its container was running.
+    up_since: Option<Stamp>,
+    // RENAME: is_removed
+    pub gone: bool,
+    /// Why joinder has no access to it, if so.
+    pub(super) lost_reason: Option<String>,
+    /// The operations on it, each with its start and duration.
+    // RENAME: operations
+    pub works: Vec<(Work, Stamp, Duration)>,
+    /// Each with the number of the event that shows it.
+    // RENAME: milestones
+    pub moments: Vec<(Step, Stamp, u64)>,
+
     /// Whether its member is sampled, also if no sample has come. Only control planes and nodes of an etcd without Kubernetes are.
     pub has_member: bool,
     /// The member list as its member holds it; `None` while the member returns none.
+    // RENAME: member_list
     pub list: Option<Held<Vec<Member>>>,
     /// Its member's status; `None` while the member does not answer.
     pub status: Option<Held<MemberStatus>>,
-    /// Whether a `kubeadm join` is running on it.
-    pub joining: bool,
-    /// When the last join ended.
-    pub joined: Option<Stamp>,
-    /// When its etcd process last started.
-    pub etcd_runs: Option<Stamp>,
-    /// The last sample of its member.
-    pub(super) last: Option<EtcdSample>,
+    pub(super) last_sample: Option<EtcdSample>,
     /// The last status of its member, however old.
     pub(super) last_status: Option<MemberStatus>,
     /// Its member's last list; `None` for learners, which return none, and for members that do not answer.
     pub(super) last_list: Option<Vec<Member>>,
-    /// Why joinder cannot look into it, if so.
-    pub(super) lost: Option<String>,
-    /// Whether its member has ever answered.
-    answered: bool,
-    /// When its container was created, and when it was running.
-    pub(super) made: Option<Stamp>,
-    up: Option<Stamp>,
-    /// Whether it was removed.
-    pub gone: bool,
-    /// The work on it: when it began, and how long it took.
-    pub works: Vec<(Work, Stamp, Duration)>,
-    /// The kubeadm commands that ran on it.
-    pub kubeadm: Vec<KubeadmRun>,
-    /// The last lines that kubeadm printed on it.
-    pub lines: VecDeque<(Stamp, String)>,
-    /// When the newest of the lines was printed that are not kept.
-    pub lines_dropped: Option<Stamp>,
     /// The last metrics of its member, and when they were read.
     pub metrics: Option<(Stamp, EtcdMetrics)>,
-    /// Moments in its life, each with the number of the event that shows it.
-    pub moments: Vec<(Step, Stamp, u64)>,
+    has_ever_answered: bool,
+    /// When its member did not answer after it had answered before; without an end while that lasts.
+    // RENAME: outages
+    pub silent: Vec<(Stamp, Option<Stamp>)>,
+    /// When its etcd process last started.
+    // RENAME: etcd_started
+    pub etcd_runs: Option<Stamp>,
+    /// According to etcd's log.
+    etcd_processes: Vec<EtcdProcess>,
+
+    // RENAME: kubeadm_runs
+    pub kubeadm: Vec<KubeadmRun>,
+    /// Whether a `kubeadm join` is running on it.
+    // RENAME: is_joining
+    pub joining: bool,
+    // RENAME: last_join_ended
+    pub joined: Option<Stamp>,
+    /// The last lines that kubeadm printed on it.
+    // RENAME: kubeadm_lines
+    pub lines: VecDeque<(Stamp, String)>,
+    /// When the newest of the dropped lines was printed.
+    // RENAME: lines_dropped_until
+    pub lines_dropped: Option<Stamp>,
     /// How the time of its joins was spent, each span with the number of its event; the whole join comes after its parts.
     pub spans: Vec<(Stretch, u64)>,
-    /// When its member did not answer after it had answered before.
-    pub silent: Vec<(Stamp, Option<Stamp>)>,
-    /// Its etcd processes, according to its log.
-    processes: Vec<Process>,
 }
 
 /// An etcd process, until it serves clients.
 #[derive(Clone, Debug)]
-struct Process {
+struct EtcdProcess {
     began: Stamp,
-    /// Whether it had to publish its name again after the publish timeout.
-    late: bool,
-    serves: Option<Stamp>,
+    /// Whether it had to publish its name again.
+    had_publish_timeout: bool,
+    serving_since: Option<Stamp>,
 }
 
 /// What a node is doing.
 #[derive(Clone, Copy, Debug)]
 pub enum Activity<'a> {
     /// Its container exists, containerd does not answer yet.
+    // RENAME: Booting
     Boots,
     /// It is ready for use.
     Up,
@@ -101,7 +167,6 @@ pub enum Activity<'a> {
 }
 
 impl Activity<'_> {
-    /// Whether something is in progress.
     pub fn is_busy(&self) -> bool {
         match self {
             Self::Boots => true,
@@ -113,19 +178,18 @@ impl Activity<'_> {
 
 impl fmt::Display for Activity<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self::Kubeadm(run) = self else {
-            return f.write_str(if self.is_busy() { "boots" } else { "up" });
+        let run = match self {
+            Self::Boots => return f.write_str("boots"),
+            Self::Up => return f.write_str("up"),
+            Self::Kubeadm(run) => run,
         };
+
+        let command = &run.command;
         match (run.ended, run.phase()) {
-            (None, None) => write!(f, "{} begins", run.command),
-            (None, Some(phase)) => write!(f, "{}: {phase}", run.command),
-            (Some(_), _) if run.passed() => write!(f, "{} done", run.command),
-            (Some(_), phase) => write!(
-                f,
-                "{} failed in {}",
-                run.command,
-                phase.unwrap_or("no phase")
-            ),
+            (None, None) => write!(f, "{command} begins"),
+            (None, Some(phase)) => write!(f, "{command}: {phase}"),
+            (Some(_), _) if run.passed() => write!(f, "{command} done"),
+            (Some(_), phase) => write!(f, "{command} failed in {}", phase.unwrap_or("no phase")),
         }
     }
 }
@@ -134,139 +198,170 @@ impl NodeState {
     /// What it is doing, and since when.
     pub fn activity(&self) -> Option<(Activity<'_>, Stamp)> {
         if let Some(run) = self.kubeadm.last() {
-            let phase = run.phases.last().map(|(_, at)| *at);
-            return Some((
-                Activity::Kubeadm(run),
-                run.ended.or(phase).unwrap_or(run.began),
-            ));
+            let phase_start = run.phases.last().map(|(_, start)| *start);
+            let since = run.ended.or(phase_start).unwrap_or(run.began);
+            return Some((Activity::Kubeadm(run), since));
         }
-        self.up
-            .map(|at| (Activity::Up, at))
-            .or(self.made.map(|at| (Activity::Boots, at)))
+
+        match self.up_since {
+            Some(since) => Some((Activity::Up, since)),
+            None => Some((Activity::Boots, self.created?)),
+        }
     }
 
-    /// The total time of one kind of work on it.
-    pub fn took(&self, work: Work) -> Option<Duration> {
-        let all = self
-            .works
+    /// The time of all operations of one kind on it; `None` if there was none.
+    // RENAME: total_duration
+    pub fn took(&self, operation: Work) -> Option<Duration> {
+        self.works
             .iter()
-            .filter(|(of, ..)| *of == work)
-            .map(|(.., took)| *took);
-        all.reduce(|sum, took| sum + took)
+            .filter(|(kind, ..)| *kind == operation)
+            .map(|(.., duration)| *duration)
+            .reduce(|sum, duration| sum + duration)
     }
 
     /// When its etcd did not serve clients because of the publish timeout.
+    // RENAME: publish_delays
     pub fn late(&self, now: Stamp) -> impl Iterator<Item = (Stamp, Stamp)> {
-        self.processes
+        self.etcd_processes
             .iter()
-            .filter(|process| process.late)
-            .map(move |process| (process.began, process.serves.unwrap_or(now)))
+            .filter(|process| process.had_publish_timeout)
+            .map(move |process| (process.began, process.serving_since.unwrap_or(now)))
     }
 
-    /// A new node replaces an earlier one of this name; only the history stays.
-    pub(super) fn replace(&mut self, address: Ipv4Addr, up: Stamp) {
-        let Self {
-            made,
-            works,
-            kubeadm,
-            lines,
-            lines_dropped,
-            moments,
-            spans,
-            silent,
-            processes,
-            ..
-        } = std::mem::take(self);
-        let (address, up) = (Some(address), Some(up));
+    /// The id of the member that last answered on it.
+    pub(super) fn member_id(&self) -> Option<MemberId> {
+        self.last_status.as_ref().map(|status| status.id)
+    }
+
+    /// The id of its member's cluster; [`MemberId::NONE`] if that is not known.
+    pub(super) fn cluster_id(&self) -> MemberId {
+        self.last_status
+            .as_ref()
+            .map_or(MemberId::NONE, |status| status.cluster)
+    }
+
+    /// The Raft term and index of its member, which order members by how far they are.
+    pub(super) fn raft_position(&self) -> (u64, u64) {
+        self.last_status
+            .as_ref()
+            .map_or((0, 0), |status| (status.term, status.index))
+    }
+
+    /// A new container replaces an earlier one of this name; only the history stays.
+    pub(super) fn replace_container(&mut self, address: Ipv4Addr, up_since: Stamp) {
+        let old = std::mem::take(self);
         *self = Self {
-            address,
-            made,
-            up,
-            works,
-            kubeadm,
-            lines,
-            lines_dropped,
-            moments,
-            spans,
-            silent,
-            processes,
+            address: Some(address),
+            up_since: Some(up_since),
+            created: old.created,
+            works: old.works,
+            moments: old.moments,
+            silent: old.silent,
+            etcd_processes: old.etcd_processes,
+            kubeadm: old.kubeadm,
+            lines: old.lines,
+            lines_dropped: old.lines_dropped,
+            spans: old.spans,
             ..Self::default()
         };
     }
 
-    pub(super) fn etcd_says(&mut self, word: EtcdWord, seen: Stamp) {
-        let full = self.processes.len() == MOST_PROCESSES;
-        match (word, self.processes.last_mut()) {
-            (EtcdWord::Starting, _) if !full => {
-                self.processes.push(Process {
-                    began: seen,
-                    late: false,
-                    serves: None,
-                });
+    /// The history of its member stays.
+    pub(super) fn mark_removed(&mut self) {
+        self.gone = true;
+        self.last_list = None;
+        self.last_sample = None;
+        self.lost_reason = None;
+    }
+
+    pub(super) fn record_kubeadm_start(&mut self, command: &str, time: Stamp, seq: u64) {
+        self.joining = command == "join";
+        self.kubeadm.push(KubeadmRun::new(command, time));
+        self.moments.push((Step::KubeadmStarted, time, seq));
+    }
+
+    pub(super) fn record_kubeadm_line(&mut self, time: Stamp, line: &str) {
+        if let Some(run) = self.kubeadm.last_mut() {
+            run.record_line(time, line);
+        }
+
+        let dropped = push_bounded(&mut self.lines, (time, line.to_owned()), MAX_KUBEADM_LINES);
+        if let Some((printed, _)) = dropped {
+            self.lines_dropped = Some(printed);
+        }
+    }
+
+    pub(super) fn record_kubeadm_end(&mut self, entry: &Entry) {
+        self.moments
+            .push((Step::KubeadmFinished, entry.at, entry.seq));
+        if self.joining {
+            self.joining = false;
+            self.joined = Some(entry.at);
+        }
+    }
+
+    pub(super) fn record_etcd_log(&mut self, message: EtcdWord, time: Stamp) {
+        let has_room = self.etcd_processes.len() < MAX_ETCD_PROCESSES;
+        match (message, self.etcd_processes.last_mut()) {
+            (EtcdWord::Starting, _) if has_room => self.etcd_processes.push(EtcdProcess {
+                began: time,
+                had_publish_timeout: false,
+                serving_since: None,
+            }),
+            (EtcdWord::PublishFailed, Some(process)) => process.had_publish_timeout = true,
+            (EtcdWord::Serving, Some(process)) => {
+                process.serving_since.get_or_insert(time);
             }
-            (EtcdWord::PublishFailed, Some(process)) => process.late = true,
-            (EtcdWord::Serving, Some(process)) => drop(process.serves.get_or_insert(seen)),
             _ => {}
         }
     }
 
-    /// Applies a sample of its member; returns whether that stopped or started answering.
-    pub(super) fn said(&mut self, sample: &EtcdSample, seq: u64) -> bool {
+    /// Whether a sample that is not recorded yet shows that its member has stopped answering, or answers again.
+    pub(super) fn stops_or_resumes_answering(&self, sample: &EtcdSample) -> bool {
+        self.has_ever_answered && self.status.is_some() != sample.status.is_some()
+    }
+
+    pub(super) fn record_sample(&mut self, sample: &EtcdSample, seq: u64) {
         self.has_member = true;
-        self.answers(sample);
-        let turned = self.answered && self.status.is_some() != sample.status.is_some();
-        self.answered |= sample.status.is_some();
-        self.list = sample
-            .members
-            .clone()
-            .map(|list| hold(self.list.take(), list, |a, b| a == b, sample.seen, seq));
-        self.status = sample
-            .status
-            .clone()
-            .map(|status| hold(self.status.take(), status, same, sample.seen, seq));
-        turned
+        self.track_outages(sample);
+        self.has_ever_answered |= sample.status.is_some();
+
+        let previous_list = self.list.take();
+        if let Some(list) = &sample.members {
+            self.list = Some(Held::update(
+                previous_list,
+                list.clone(),
+                PartialEq::eq,
+                sample.seen,
+                seq,
+            ));
+        }
+
+        let previous_status = self.status.take();
+        if let Some(status) = &sample.status {
+            self.status = Some(Held::update(
+                previous_status,
+                status.clone(),
+                is_same_status,
+                sample.seen,
+                seq,
+            ));
+        }
     }
 
-    fn answers(&mut self, sample: &EtcdSample) {
+    fn track_outages(&mut self, sample: &EtcdSample) {
         let answers = sample.members.is_some() || sample.status.is_some();
-        match (answers, self.silent.last_mut()) {
-            (true, Some(silence)) if silence.1.is_none() => silence.1 = Some(sample.seen),
-            (false, Some(silence)) if silence.1.is_none() => {}
-            (false, _) if self.answered => self.silent.push((sample.seen, None)),
+        let ongoing_outage = self.silent.last_mut().filter(|(_, end)| end.is_none());
+
+        match ongoing_outage {
+            Some((_, end)) if answers => *end = Some(sample.seen),
+            None if !answers && self.has_ever_answered => self.silent.push((sample.seen, None)),
             _ => {}
         }
     }
 }
 
-fn hold<T>(
-    before: Option<Held<T>>,
-    value: T,
-    same: impl Fn(&T, &T) -> bool,
-    seen: Stamp,
-    seq: u64,
-) -> Held<T> {
-    match before {
-        Some(before) if same(&before.value, &value) => Held {
-            value,
-            last: seen,
-            seq,
-            samples: before.samples.saturating_add(1),
-            ..before
-        },
-        _ => Held {
-            value,
-            since: seen,
-            last: seen,
-            seq,
-            samples: 1,
-        },
-    }
-}
-
-/// Equal apart from indexes and sizes, which grow all the time.
-fn same(a: &MemberStatus, b: &MemberStatus) -> bool {
-    let essence = |s: &MemberStatus| -> (MemberId, MemberId, MemberId, u64, bool) {
-        (s.id, s.cluster, s.leader, s.term, s.learner)
-    };
-    essence(a) == essence(b)
+/// Ignores indexes and sizes, which grow all the time.
+fn is_same_status(old: &MemberStatus, new: &MemberStatus) -> bool {
+    old.cluster == new.cluster && old.has_same_raft_role(new)
 }

@@ -1,187 +1,183 @@
 //! A value over time, in limited memory: older points are merged, and keep their extremes.
 
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
-/// Maximum number of points.
-const MOST: usize = 512;
+const MAX_POINTS: usize = 512;
 
-/// The range of a value between two times.
+/// The value between two times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Point {
-    from: Stamp,
-    to: Stamp,
-    /// The largest value.
-    most: u64,
-    /// Total growth up to `to`, across restarts.
-    grown: u64,
+    start: Stamp,
+    end: Stamp,
+    max: u64,
+    /// Total growth up to `end`, across restarts.
+    growth: u64,
 }
 
 /// A level, or a counter that restarts at 0 with its owner.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Series {
     points: Vec<Point>,
-    last: Option<u64>,
+    last_value: Option<u64>,
 }
 
 impl Series {
     /// Adds a value; an unchanged value only extends the last point.
-    pub(super) fn push(&mut self, at: Stamp, value: u64) {
-        let grown_before = self.points.last().map_or(0, |point| point.grown);
-        // a counter's first value counts as growth; a smaller value than before means that its owner has restarted
-        let step = self
-            .last
-            .filter(|last| *last <= value)
-            .map_or(value, |last| value - last);
-        if self.last == Some(value)
+    pub(super) fn push(&mut self, time: Stamp, value: u64) {
+        if self.last_value == Some(value)
             && let Some(point) = self.points.last_mut()
         {
-            point.to = at;
+            point.end = time;
             return;
         }
-        self.last = Some(value);
+
+        let increase = match self.last_value {
+            Some(last) if last <= value => value - last,
+            // a counter's first value counts as growth; a smaller value than before means that its owner has restarted
+            _ => value,
+        };
+        let earlier_growth = self.points.last().map_or(0, |point| point.growth);
         self.points.push(Point {
-            from: at,
-            to: at,
-            most: value,
-            grown: grown_before.saturating_add(step),
+            start: time,
+            end: time,
+            max: value,
+            growth: earlier_growth.saturating_add(increase),
         });
-        if self.points.len() > MOST {
-            self.thin();
+        self.last_value = Some(value);
+
+        if self.points.len() > MAX_POINTS {
+            self.merge_older_points();
         }
     }
 
-    /// Merges pairs of points in the older half.
-    fn thin(&mut self) {
-        let newer = self.points.split_off(MOST / 2);
-        let older = std::mem::replace(&mut self.points, Vec::with_capacity(MOST));
-        self.points.extend(older.chunks(2).filter_map(|pair| {
-            let (first, last) = (pair.first()?, pair.last()?);
-            Some(Point {
-                from: first.from,
-                to: last.to,
-                most: first.most.max(last.most),
-                grown: last.grown,
-            })
-        }));
-        self.points.extend(newer);
+    /// The largest value in that time, including the value at its start.
+    pub(super) fn max_in(&self, range: TimeRange) -> Option<u64> {
+        self.points_in(range).map(|point| point.max).max()
     }
 
-    /// The largest value in that time, including the value at its begin.
-    pub(super) fn most(&self, from: Stamp, to: Stamp) -> Option<u64> {
-        self.within(from, to).map(|point| point.most).max()
-    }
-
-    /// The growth in that time.
-    pub(super) fn grown(&self, from: Stamp, to: Stamp) -> Option<u64> {
-        let last = self.within(from, to).last()?.grown;
-        let before = self
-            .points
-            .iter()
-            .rev()
-            .find(|point| point.from < from)
-            .map_or(0, |point| point.grown);
+    pub(super) fn growth_in(&self, range: TimeRange) -> Option<u64> {
+        let at_end = self.points_in(range).last()?.growth;
+        let at_start = self
+            .point_before(range.start)
+            .map_or(0, |point| point.growth);
         // if times are out of order the last one may be from before
-        Some(last.saturating_sub(before))
+        Some(at_end.saturating_sub(at_start))
     }
 
-    /// The last value before that time.
-    pub(super) fn before(&self, at: Stamp) -> Option<u64> {
-        self.points
-            .iter()
-            .rev()
-            .find(|point| point.from < at)
-            .map(|point| point.most)
+    pub(super) fn value_before(&self, time: Stamp) -> Option<u64> {
+        self.point_before(time).map(|point| point.max)
     }
 
-    /// The values, each at the first and the last time it was seen.
+    /// The values, each at the first and the last time it was measured.
     pub(super) fn levels(&self) -> Vec<(Stamp, f64)> {
-        let both = |point: &Point| {
-            [
-                (point.from, float(point.most)),
-                (point.to, float(point.most)),
-            ]
-        };
-        let mut all: Vec<(Stamp, f64)> = self.points.iter().flat_map(both).collect();
-        all.dedup();
-        all
+        let mut levels = Vec::new();
+        for point in &self.points {
+            levels.push((point.start, to_float(point.max)));
+            levels.push((point.end, to_float(point.max)));
+        }
+        levels.dedup();
+        levels
     }
 
     /// The growth per second, from point to point.
     pub(super) fn rates(&self) -> Vec<(Stamp, f64)> {
-        let rate = |pair: &[Point]| {
-            let seconds = pair[1].to.since(pair[0].to).as_secs_f64();
-            (seconds > 0.0).then(|| {
-                (
-                    pair[1].to,
-                    float(pair[1].grown.saturating_sub(pair[0].grown)) / seconds,
-                )
-            })
-        };
-        self.points.windows(2).filter_map(rate).collect()
+        let mut rates = Vec::new();
+        for (previous, point) in self.points.iter().zip(self.points.iter().skip(1)) {
+            let seconds = point.end.since(previous.end).as_secs_f64();
+            let growth = point.growth.saturating_sub(previous.growth);
+            if seconds > 0.0 {
+                rates.push((point.end, to_float(growth) / seconds));
+            }
+        }
+        rates
     }
 
-    fn within(&self, from: Stamp, to: Stamp) -> impl Iterator<Item = &Point> {
+    /// Merges pairs of points in the older half.
+    fn merge_older_points(&mut self) {
+        let (older, newer) = self.points.split_at(MAX_POINTS / 2);
+        let (pairs, _) = older.as_chunks::<2>();
+
+        let mut points = Vec::with_capacity(MAX_POINTS);
+        for [first, second] in pairs {
+            points.push(Point {
+                start: first.start,
+                end: second.end,
+                max: first.max.max(second.max),
+                growth: second.growth,
+            });
+        }
+        points.extend(newer);
+        self.points = points;
+    }
+
+    fn point_before(&self, time: Stamp) -> Option<&Point> {
+        self.points.iter().rfind(|point| point.start < time)
+    }
+
+    fn points_in(&self, range: TimeRange) -> impl Iterator<Item = &Point> {
         self.points
             .iter()
-            .filter(move |point| point.to >= from && point.from <= to)
+            .filter(move |point| point.end >= range.start && point.start <= range.end)
     }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "only used for drawing")]
-fn float(value: u64) -> f64 {
+fn to_float(value: u64) -> f64 {
     value as f64
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::fixture::at_seconds;
 
-    fn at(s: u64) -> Stamp {
-        Stamp {
-            mono: s * 1_000_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
+    fn seconds(start: u64, end: u64) -> TimeRange {
+        TimeRange::new(at_seconds(start), at_seconds(end))
     }
 
     fn series(values: &[(u64, u64)]) -> Series {
         let mut series = Series::default();
-        for (s, value) in values {
-            series.push(at(*s), *value);
+        for (second, value) in values {
+            series.push(at_seconds(*second), *value);
         }
         series
     }
 
     #[test]
-    fn a_level_has_its_most_and_a_counter_its_growth_within_a_time() {
+    fn a_level_has_its_maximum_and_a_counter_its_growth_within_a_time() {
         let level = series(&[(1, 10), (2, 30), (3, 20), (4, 20), (5, 5)]);
         assert_eq!(level.points.len(), 4, "a repeated value adds no point");
-        assert_eq!(level.most(at(3), at(4)), Some(20));
-        assert_eq!(level.most(at(0), at(9)), Some(30));
-        assert_eq!(level.most(at(6), at(9)), None);
-        assert_eq!(level.before(at(3)), Some(30));
+        assert_eq!(level.max_in(seconds(3, 4)), Some(20));
+        assert_eq!(level.max_in(seconds(0, 9)), Some(30));
+        assert_eq!(level.max_in(seconds(6, 9)), None);
+        assert_eq!(level.value_before(at_seconds(3)), Some(30));
+
         let counter = series(&[(1, 100), (2, 150), (3, 170), (4, 30), (5, 50)]);
         assert_eq!(
-            counter.grown(at(2), at(3)),
+            counter.growth_in(seconds(2, 3)),
             Some(70),
             "since the sample before"
         );
-        assert_eq!(counter.grown(at(4), at(5)), Some(50), "it restarted");
-        assert_eq!(counter.grown(at(0), at(9)), Some(220));
+        assert_eq!(counter.growth_in(seconds(4, 5)), Some(50), "it restarted");
+        assert_eq!(counter.growth_in(seconds(0, 9)), Some(220));
     }
 
     #[test]
     fn an_hour_fits_and_keeps_its_extremes() {
-        let mut long = Series::default();
-        for s in 0..3_600 {
-            long.push(at(s), if s == 77 { 1_000_000 } else { s });
+        let mut hour = Series::default();
+        for second in 0..3_600 {
+            let value = if second == 77 { 1_000_000 } else { second };
+            hour.push(at_seconds(second), value);
         }
-        assert!(long.points.len() <= MOST, "{}", long.points.len());
-        assert_eq!(long.most(at(0), at(3_600)), Some(1_000_000));
+
+        assert!(hour.points.len() <= MAX_POINTS, "{}", hour.points.len());
+        assert_eq!(hour.max_in(seconds(0, 3_600)), Some(1_000_000));
         assert_eq!(
-            long.most(at(3_500), at(3_599)),
+            hour.max_in(seconds(3_500, 3_599)),
             Some(3_599),
             "recent values keep their resolution"
         );
-        assert_eq!(long.most(at(3_590), at(3_595)), Some(3_595));
+        assert_eq!(hour.max_in(seconds(3_590, 3_595)), Some(3_595));
     }
 }

@@ -1,20 +1,16 @@
 //! The state after an hour of events, and with impossible times and members: it stays bounded and never panics.
 
+use fastrand::Rng;
+
+use super::fixture::{at_seconds, empty_sample};
 use super::*;
 use crate::event::{Entry, EtcdMetrics, EtcdSample, Event, Member, MemberId, MemberStatus, Usage};
 use crate::sys::clock::Stamp;
 
 const COMPONENTS: [&str; 4] = ["node", "etcd", "kube-apiserver", "kubelet"];
 
-fn at(s: u64) -> Stamp {
-    Stamp {
-        mono: s * 1_000_000_000,
-        wall: jiff::Timestamp::UNIX_EPOCH,
-    }
-}
-
-fn list(members: u64) -> Vec<Member> {
-    (1..=members)
+fn member_list(count: u64) -> Vec<Member> {
+    (1..=count)
         .map(|id| Member {
             id: MemberId(id),
             name: format!("cp-{id}"),
@@ -24,106 +20,117 @@ fn list(members: u64) -> Vec<Member> {
 }
 
 /// One second of events from five control planes, with values that change every second.
-fn second(record: &mut ClusterState, s: u64) {
+fn simulate_second(cluster: &mut ClusterState, second: u64) {
+    let time = at_seconds(second);
     for id in 1..=5 {
         let node = format!("cp-{id}");
+
         let status = MemberStatus {
             id: MemberId(id),
             leader: MemberId(1),
             term: 2,
-            index: s * 20,
-            db_size: s << 12,
+            index: second * 20,
+            db_size: second << 12,
             ..Default::default()
         };
         let sample = EtcdSample {
-            seen: at(s),
-            members: Some(list(5)),
+            members: Some(member_list(5)),
             status: Some(status),
-            error: None,
             gap_ms: Some(100),
             looks: 10,
-            missed: s % 2,
+            missed: second % 2,
+            ..empty_sample(time)
         };
-        record.sample(s, &node, &sample);
-        let active_peers = (1..=5).filter(|peer| *peer != id).map(MemberId).collect();
+        cluster.sample(second, &node, &sample);
+
         let metrics = EtcdMetrics {
-            active_peers,
-            peer_sent: s * 999,
-            db_size: s << 12,
-            fsync_p99: Some(if s.is_multiple_of(2) { 0.001 } else { 0.008 }),
+            active_peers: (1..=5).filter(|peer| *peer != id).map(MemberId).collect(),
+            peer_sent: second * 999,
+            db_size: second << 12,
+            fsync_p99: Some(if second.is_multiple_of(2) {
+                0.001
+            } else {
+                0.008
+            }),
             ..Default::default()
         };
-        record.metrics(s, &node, at(s), &metrics);
-        record.measures.metrics(&node, at(s), &metrics);
-        for component in COMPONENTS {
-            let usage = Usage {
-                cpu_us: s * 12_345,
-                rss: (s % 777) << 16,
-                working_set: (s % 555) << 16,
-                memory_peak: s << 10,
-                ..Usage::default()
-            };
-            record.measures.used(&node, component, at(s), &usage);
-        }
-        let line = Event::KubeadmLine {
-            node: node.clone(),
-            seen: at(s),
-            line: format!("line {s}"),
+        cluster.metrics(second, &node, time, &metrics);
+        cluster.measures.metrics(&node, time, &metrics);
+
+        let usage = Usage {
+            cpu_us: second * 12_345,
+            rss: (second % 777) << 16,
+            working_set: (second % 555) << 16,
+            memory_peak: second << 10,
+            ..Usage::default()
         };
-        record.apply(&Entry {
-            seq: s,
-            at: at(s),
-            event: line,
+        for component in COMPONENTS {
+            cluster.measures.used(&node, component, time, &usage);
+        }
+
+        let event = Event::KubeadmLine {
+            node,
+            seen: time,
+            line: format!("line {second}"),
+        };
+        cluster.apply(&Entry {
+            seq: second,
+            at: time,
+            event,
         });
     }
 }
 
 #[test]
 fn the_leader_of_a_new_cluster_counts_though_its_term_is_lower() {
-    let mut record = ClusterState::default();
-    let mut sample = |s, leader, term| {
-        let status = Some(MemberStatus {
-            id: MemberId(leader),
-            leader: MemberId(leader),
+    let mut cluster = ClusterState::default();
+    for (second, node, leader, term) in [(1, "cp-1", MemberId(1), 7), (5, "cp-2", MemberId(2), 2)] {
+        let status = MemberStatus {
+            id: leader,
+            leader,
             term,
             ..Default::default()
-        });
-        let sample = EtcdSample {
-            seen: at(s),
-            members: Some(list(3)),
-            status,
-            error: None,
-            gap_ms: None,
-            looks: 1,
-            missed: 0,
         };
-        record.sample(s, &format!("cp-{leader}"), &sample);
-        let leaders = (
-            record.leader_at(at(s)),
-            record.terms.last().map(|term| term.leader),
-        );
-        record.apply(&Entry {
-            seq: s,
-            at: at(s + 1),
+        let sample = EtcdSample {
+            members: Some(member_list(3)),
+            status: Some(status),
+            ..empty_sample(at_seconds(second))
+        };
+        cluster.sample(second, node, &sample);
+
+        assert_eq!(cluster.leader_at(at_seconds(second)).as_deref(), Some(node));
+        assert_eq!(cluster.terms.last().map(|term| term.leader), Some(leader));
+
+        cluster.apply(&Entry {
+            seq: second,
+            at: at_seconds(second + 1),
             event: Event::Restored {},
         });
-        leaders
-    };
-    assert_eq!(sample(1, 1, 7), (Some("cp-1".into()), Some(MemberId(1))));
-    assert_eq!(sample(5, 2, 2), (Some("cp-2".into()), Some(MemberId(2))));
+    }
 }
 
 #[test]
 fn an_hour_of_five_nodes_is_no_larger_than_half_an_hour() {
-    let mut record = ClusterState::default();
-    (1..=1_800).for_each(|s| second(&mut record, s));
-    let half = format!("{record:?}").len();
-    (1_801..=3_600).for_each(|s| second(&mut record, s));
-    let whole = format!("{record:?}").len();
+    let mut cluster = ClusterState::default();
+    for second in 1..=1_800 {
+        simulate_second(&mut cluster, second);
+    }
+    let half_hour_size = format!("{cluster:?}").len();
+    for second in 1_801..=3_600 {
+        simulate_second(&mut cluster, second);
+    }
+    let hour_size = format!("{cluster:?}").len();
+
     // numbers have more digits by then, and kubeadm's lines are limited separately
-    assert!(whole < half * 3 / 2, "{half} and {whole} characters");
-    assert!(whole < 24 << 20, "{whole} characters");
-    let cpu = record.measures.of("etcd", Measure::Cpu, at(0), at(3_600));
+    assert!(
+        hour_size < half_hour_size * 3 / 2,
+        "{half_hour_size} and {hour_size} characters"
+    );
+    assert!(hour_size < 24 << 20, "{hour_size} characters");
+
+    let cpu = cluster
+        .measures
+        .of("etcd", Measure::Cpu, at_seconds(0), at_seconds(3_600));
     assert_eq!(
         cpu.get("cp-3"),
         Some(&(3_600 * 12_345)),
@@ -131,87 +138,100 @@ fn an_hour_of_five_nodes_is_no_larger_than_half_an_hour() {
     );
 }
 
+fn random_time(rng: &mut Rng, seq: u64) -> Stamp {
+    let mono = match rng.u8(..4) {
+        0 => 0,
+        1 => u64::MAX,
+        2 => rng.u64(..),
+        _ => seq * 1_000_000,
+    };
+    let wall =
+        jiff::Timestamp::from_second(rng.i64(-377_705_023_201..=253_402_207_200)).expect("a time");
+    Stamp { mono, wall }
+}
+
+/// Half of the ids are small, so that they repeat.
+fn random_id(rng: &mut Rng) -> MemberId {
+    if rng.bool() {
+        MemberId(rng.u64(..4))
+    } else {
+        MemberId(rng.u64(..))
+    }
+}
+
+fn random_status(rng: &mut Rng) -> MemberStatus {
+    MemberStatus {
+        id: random_id(rng),
+        cluster: random_id(rng),
+        leader: random_id(rng),
+        term: rng.u64(..),
+        index: rng.u64(..),
+        learner: rng.bool(),
+        ..Default::default()
+    }
+}
+
+fn random_members(rng: &mut Rng, name: &str) -> Vec<Member> {
+    let mut members = Vec::new();
+    for _ in 0..rng.u8(..6) {
+        members.push(Member {
+            id: random_id(rng),
+            name: if rng.bool() { "" } else { name }.to_owned(),
+            peer_urls: vec![],
+            learner: rng.bool(),
+        });
+    }
+    members
+}
+
+fn random_sample(rng: &mut Rng, node: &str, time: Stamp) -> EtcdSample {
+    EtcdSample {
+        seen: time,
+        status: rng.bool().then(|| random_status(rng)),
+        members: rng.bool().then(|| random_members(rng, node)),
+        error: rng.bool().then(|| "x".to_owned()),
+        gap_ms: rng.bool().then(|| rng.u64(..)),
+        looks: rng.u64(..9),
+        missed: rng.u64(..9),
+    }
+}
+
 #[test]
-fn clocks_that_jump_and_members_of_anywhere_break_nothing() {
-    let mut random = fastrand::Rng::with_seed(7);
-    let mut record = ClusterState::default();
+fn random_times_and_members_cause_no_panic() {
+    let mut rng = Rng::with_seed(7);
+    let mut cluster = ClusterState::default();
     for seq in 0..5_000 {
-        let mono = match random.u8(..4) {
-            0 => 0,
-            1 => u64::MAX,
-            2 => random.u64(..),
-            _ => seq * 1_000_000,
-        };
-        let wall = jiff::Timestamp::from_second(random.i64(-377_705_023_201..=253_402_207_200))
-            .expect("a time");
-        let seen = Stamp { mono, wall };
-        let node = format!("cp-{}", random.u8(..5));
-        let id = |random: &mut fastrand::Rng| {
-            MemberId(if random.bool() {
-                random.u64(..4)
-            } else {
-                random.u64(..)
-            })
-        };
-        let status = random.bool().then(|| MemberStatus {
-            id: id(&mut random),
-            cluster: id(&mut random),
-            leader: id(&mut random),
-            term: random.u64(..),
-            index: random.u64(..),
-            learner: random.bool(),
-            ..Default::default()
-        });
-        let members = random.bool().then(|| {
-            let member = |random: &mut fastrand::Rng| Member {
-                id: id(random),
-                name: if random.bool() {
-                    String::new()
-                } else {
-                    node.clone()
-                },
-                peer_urls: vec![],
-                learner: random.bool(),
-            };
-            (0..random.u8(..6)).map(|_| member(&mut random)).collect()
-        });
-        let error = random.bool().then(|| "x".to_owned());
-        let sample = EtcdSample {
-            seen,
-            members,
-            status,
-            error,
-            gap_ms: random.bool().then(|| random.u64(..)),
-            looks: random.u64(..9),
-            missed: random.u64(..9),
-        };
-        record.sample(seq, &node, &sample);
+        let time = random_time(&mut rng, seq);
+        let node = format!("cp-{}", rng.u8(..5));
+        cluster.sample(seq, &node, &random_sample(&mut rng, &node, time));
+
         let metrics = EtcdMetrics {
-            active_peers: vec![id(&mut random)],
-            peer_sent: random.u64(..1 << 60),
-            fsync_p99: Some(random.f64() * 1e9),
+            active_peers: vec![random_id(&mut rng)],
+            peer_sent: rng.u64(..1 << 60),
+            fsync_p99: Some(rng.f64() * 1e9),
             ..Default::default()
         };
-        record.metrics(seq, &node, seen, &metrics);
-        record.measures.metrics(&node, seen, &metrics);
-        record.measures.used(
-            &node,
-            "etcd",
-            seen,
-            &Usage {
-                cpu_us: random.u64(..1 << 60),
-                rss: random.u64(..),
-                ..Usage::default()
-            },
-        );
-        record.measures.of("etcd", Measure::Cpu, seen, at(seq));
-        record.measures.before("etcd", Measure::Rss, seen);
-        record.measures.noise(at(0), seen);
-        record.leader_at(seen);
-        record.newest_list();
-        if random.u8(..20) == 0 {
-            record.lose(&node, "lost");
+        cluster.metrics(seq, &node, time, &metrics);
+        cluster.measures.metrics(&node, time, &metrics);
+
+        let usage = Usage {
+            cpu_us: rng.u64(..1 << 60),
+            rss: rng.u64(..),
+            ..Usage::default()
+        };
+        cluster.measures.used(&node, "etcd", time, &usage);
+
+        cluster
+            .measures
+            .of("etcd", Measure::Cpu, time, at_seconds(seq));
+        cluster.measures.before("etcd", Measure::Rss, time);
+        cluster.measures.noise(at_seconds(0), time);
+        cluster.leader_at(time);
+        cluster.newest_list();
+        if rng.u8(..20) == 0 {
+            cluster.lose(&node, "lost");
         }
     }
-    assert!(!record.lives.is_empty());
+
+    assert!(!cluster.lives.is_empty());
 }

@@ -6,11 +6,12 @@ use std::time::Duration;
 use super::series::Series;
 use crate::event::{EtcdMetrics, EtcdSample, Usage};
 use crate::sys::clock::{Stamp, human};
+use crate::sys::time_range::TimeRange;
 
-/// Measured times are unreliable if more than this part of the samples was missed: on 2 cores, about 5 % are while others join.
-const MISSED: (u64, u64) = (1, 4);
+/// Measured times are unreliable if more samples were missed: on 2 cores, about 5 % are while others join.
+const MAX_MISSED_PERCENT: u128 = 25;
 /// Slower fsyncs mean that the disk is busy with something else; etcd recommends 10 ms (its hardware guide).
-const SLOW: Duration = Duration::from_millis(250);
+const MAX_FSYNC_P99: Duration = Duration::from_millis(250);
 
 /// A measured quantity of a component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,7 +22,8 @@ pub enum Measure {
     Rss,
     /// Memory without inactive page cache (the kubelet's working set), in bytes.
     WorkingSet,
-    /// Peak memory in bytes.
+    /// In bytes.
+    // RENAME: PeakMemory
     Peak,
     /// Bytes sent to and received from peers, a counter.
     PeerBytes,
@@ -40,143 +42,146 @@ impl Measure {
 
 /// Values over time by node, component and measure.
 #[derive(Clone, Debug, Default)]
-pub struct Measures {
-    all: BTreeMap<(String, String, Measure), Series>,
-    /// The last usage of each component, by node and component.
-    latest: BTreeMap<(String, String), Latest>,
-    /// Running totals of samples made and missed, by node, while its member answered.
-    looks: BTreeMap<String, (u64, u64, Series, Series)>,
-    /// Nodes whose members did not answer the last sample.
-    silent: BTreeSet<String>,
+pub struct Measurements {
+    series: BTreeMap<SeriesKey, Series>,
+    /// By node, then by component.
+    latest_usage: BTreeMap<String, BTreeMap<String, LatestUsage>>,
+    /// By node.
+    sample_counts: BTreeMap<String, SampleCounts>,
 }
 
-/// The last usage of a component.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct SeriesKey {
+    node: String,
+    component: String,
+    measure: Measure,
+}
+
+/// Running totals of a member's samples that were taken and missed while it answered.
+#[derive(Clone, Debug, Default)]
+struct SampleCounts {
+    total_taken: u64,
+    total_missed: u64,
+    taken: Series,
+    missed: Series,
+    last_sample_failed: bool,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Latest {
-    /// When it was measured.
+pub struct LatestUsage {
+    // RENAME: observed_at
     pub seen: Stamp,
-    /// The usage.
     pub usage: Usage,
     /// CPU time per elapsed time since the previous measurement, so 1 is one full core; `None` for the first.
     pub cores: Option<f64>,
 }
 
+impl LatestUsage {
+    /// How many cores were used from this measurement to the next; `None` if the component restarted, or no time has passed.
+    fn cores_until(&self, time: Stamp, next: &Usage) -> Option<f64> {
+        if time <= self.seen {
+            return None;
+        }
+
+        let cpu_time = Duration::from_micros(next.cpu_us.checked_sub(self.usage.cpu_us)?);
+        Some(cpu_time.as_secs_f64() / time.since(self.seen).as_secs_f64())
+    }
+}
+
 /// Why measured times are unreliable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Noise {
-    /// The reason.
+    // RENAME: description
     pub words: String,
     /// Whether a slow disk may explain long times. If not, only samples were missed.
     pub slow_disk: bool,
 }
 
-impl Measures {
-    /// Adds a component's usage.
-    pub fn used(&mut self, node: &str, component: &str, seen: Stamp, usage: &Usage) {
-        let key = (node.to_owned(), component.to_owned());
-        let before = self
-            .latest
-            .get(&key)
-            .filter(|latest| latest.usage.cpu_us <= usage.cpu_us && latest.seen < seen);
-        let cores = before.map(|latest| {
-            let used = Duration::from_micros(usage.cpu_us - latest.usage.cpu_us);
-            used.as_secs_f64() / seen.since(latest.seen).as_secs_f64()
-        });
-        self.latest.insert(
-            key,
-            Latest {
-                seen,
+impl Measurements {
+    // RENAME: record_usage
+    pub fn used(&mut self, node: &str, component: &str, time: Stamp, usage: &Usage) {
+        let components = self.latest_usage.entry(node.to_owned()).or_default();
+        let cores = components
+            .get(component)
+            .and_then(|previous| previous.cores_until(time, usage));
+        components.insert(
+            component.to_owned(),
+            LatestUsage {
+                seen: time,
                 usage: *usage,
                 cores,
             },
         );
-        let mut push = |measure, value| self.push(node, component, measure, seen, value);
-        push(Measure::Cpu, usage.cpu_us);
-        for (measure, value) in [
+
+        self.series_mut(node, component, Measure::Cpu)
+            .push(time, usage.cpu_us);
+        for (measure, bytes) in [
             (Measure::Rss, usage.rss),
             (Measure::WorkingSet, usage.working_set),
             (Measure::Peak, usage.memory_peak),
         ] {
             // the kernel reports 0 for values that it does not know
-            if value > 0 {
-                push(measure, value);
+            if bytes > 0 {
+                self.series_mut(node, component, measure).push(time, bytes);
             }
         }
     }
 
-    /// Adds etcd's metrics.
-    pub fn metrics(&mut self, node: &str, seen: Stamp, metrics: &EtcdMetrics) {
-        let mut push = |measure, value| self.push(node, "etcd", measure, seen, value);
-        push(
-            Measure::PeerBytes,
-            metrics.peer_sent.saturating_add(metrics.peer_received),
-        );
+    // RENAME: record_metrics
+    pub fn metrics(&mut self, node: &str, time: Stamp, metrics: &EtcdMetrics) {
+        let peer_bytes = metrics.peer_sent.saturating_add(metrics.peer_received);
+        self.series_mut(node, "etcd", Measure::PeerBytes)
+            .push(time, peer_bytes);
+
         // no database is empty: the metric is missing
         if metrics.db_size > 0 {
-            push(Measure::DbSize, metrics.db_size);
+            self.series_mut(node, "etcd", Measure::DbSize)
+                .push(time, metrics.db_size);
         }
-        if let Some(p99) = metrics.fsync_p99 {
-            let micros = Duration::try_from_secs_f64(p99.max(0.0))
-                .unwrap_or(Duration::MAX)
-                .as_micros();
-            push(Measure::FsyncP99, u64::try_from(micros).unwrap_or(u64::MAX));
+        if let Some(seconds) = metrics.fsync_p99 {
+            self.series_mut(node, "etcd", Measure::FsyncP99)
+                .push(time, to_micros(seconds));
         }
     }
 
-    /// Counts made and missed samples of a member. Samples without an answer are no sign of noise: the member may be stopped.
+    /// Counts taken and missed samples of a member. Samples without an answer are no sign of noise: the member may be stopped.
     /// Neither is the first answer after that, which may have waited until the member served.
+    // RENAME: count_samples
     pub fn looked(&mut self, node: &str, sample: &EtcdSample) {
-        let was_silent = self.silent.remove(node);
-        if sample.error.is_some() {
-            self.silent.insert(node.to_owned());
+        let counts = self.sample_counts.entry(node.to_owned()).or_default();
+        let previous_failed = counts.last_sample_failed;
+        counts.last_sample_failed = sample.error.is_some();
+        if previous_failed || sample.error.is_some() {
+            return;
         }
-        let (looks, missed, made, late) = self.looks.entry(node.to_owned()).or_default();
-        if sample.error.is_none() && !was_silent {
-            *looks += sample.looks;
-            *missed += sample.missed;
-            made.push(sample.seen, *looks);
-            late.push(sample.seen, *missed);
-        }
+
+        counts.total_taken += sample.looks;
+        counts.total_missed += sample.missed;
+        counts.taken.push(sample.seen, counts.total_taken);
+        counts.missed.push(sample.seen, counts.total_missed);
     }
 
-    /// A component's last value before that time, by node.
-    pub fn before(&self, component: &str, measure: Measure, at: Stamp) -> BTreeMap<String, u64> {
-        let series = self
-            .all
-            .iter()
-            .filter(|((_, c, m), _)| c == component && *m == measure);
-        series
-            .filter_map(|((node, ..), series)| Some((node.clone(), series.before(at)?)))
-            .collect()
-    }
-
-    /// The nodes on which a component was measured shortly before that time.
-    pub fn running_before(&self, component: &str, at: Stamp, within: Duration) -> BTreeSet<String> {
-        let since = Stamp {
-            mono: at
-                .mono
-                .saturating_sub(u64::try_from(within.as_nanos()).unwrap_or(u64::MAX)),
-            ..at
-        };
-        self.of(component, Measure::Cpu, since, at)
-            .into_keys()
-            .collect()
+    pub(super) fn forget_latest_usage(&mut self, node: &str) {
+        self.latest_usage.remove(node);
     }
 
     /// The last usage of a node's components, by name.
-    pub fn latest(&self, node: &str) -> impl Iterator<Item = (&str, &Latest)> {
-        self.latest
-            .iter()
-            .filter(move |((of, _), _)| of == node)
-            .map(|((_, component), latest)| (component.as_str(), latest))
+    // RENAME: latest_usage
+    pub fn latest(&self, node: &str) -> impl Iterator<Item = (&str, &LatestUsage)> {
+        let components = self.latest_usage.get(node).into_iter().flatten();
+        components.map(|(component, latest)| (component.as_str(), latest))
     }
 
-    /// Forgets the last usage of a removed node.
-    pub(super) fn gone(&mut self, node: &str) {
-        self.latest.retain(|(of, _), _| of != node);
+    /// A component's last value before that time, by node.
+    // RENAME: values_before
+    pub fn before(&self, component: &str, measure: Measure, time: Stamp) -> BTreeMap<String, u64> {
+        self.series_by_node(component, measure)
+            .filter_map(|(node, series)| Some((node.to_owned(), series.value_before(time)?)))
+            .collect()
     }
 
     /// A component's amount in that time, by node: the maximum of a level, the growth of a counter.
+    // RENAME: amounts_between
     pub fn of(
         &self,
         component: &str,
@@ -184,67 +189,38 @@ impl Measures {
         from: Stamp,
         to: Stamp,
     ) -> BTreeMap<String, u64> {
-        let series = self
-            .all
-            .iter()
-            .filter(|((_, c, m), _)| c == component && *m == measure);
-        let amounts = series.filter_map(|((node, ..), series)| {
+        let range = TimeRange::new(from, to);
+
+        let mut amounts = BTreeMap::new();
+        for (node, series) in self.series_by_node(component, measure) {
             let amount = if measure.is_counter() {
-                series.grown(from, to)
+                series.growth_in(range)
             } else {
-                series.most(from, to)
+                series.max_in(range)
             };
-            Some((node.clone(), amount?))
-        });
-        amounts.collect()
+            if let Some(amount) = amount {
+                amounts.insert(node.to_owned(), amount);
+            }
+        }
+        amounts
     }
 
-    /// Why times measured between `from` and `to` are unreliable, if so: too many missed samples, or a disk that was slow before.
-    pub fn noise(&self, from: Stamp, to: Stamp) -> Option<Noise> {
-        let missed = self.missed(from, to).map(|noise| noise.words);
-        let fsyncs = self
-            .all
-            .iter()
-            .filter(|((_, _, measure), _)| *measure == Measure::FsyncP99);
-        let slow = fsyncs.filter_map(|((node, ..), series)| {
-            Some((node, Duration::from_micros(series.before(from)?)))
-        });
-        let slow = slow
-            .max_by_key(|(_, p99)| *p99)
-            .filter(|(_, p99)| *p99 > SLOW);
-        let slow_disk = slow.is_some();
-        let disk = |(node, p99)| {
-            format!(
-                "the disk was slow before anything was done: 99 % of etcd's fsyncs on {node} took up to {}",
-                human(p99)
-            )
+    /// The nodes on which a component was measured shortly before that time.
+    // RENAME: nodes_running_before
+    pub fn running_before(
+        &self,
+        component: &str,
+        time: Stamp,
+        within: Duration,
+    ) -> BTreeSet<String> {
+        let within_ns = u64::try_from(within.as_nanos()).unwrap_or(u64::MAX);
+        let start = Stamp {
+            mono: time.mono.saturating_sub(within_ns),
+            ..time
         };
-        let words: Vec<String> = missed.into_iter().chain(slow.map(disk)).collect();
-        (!words.is_empty()).then(|| Noise {
-            words: words.join(", and "),
-            slow_disk,
-        })
-    }
-
-    /// Whether too many samples were missed between `from` and `to`, because the machine was busy.
-    pub fn missed(&self, from: Stamp, to: Stamp) -> Option<Noise> {
-        self.looks.iter().find_map(|(node, (_, _, made, late))| {
-            let (made, late) = (
-                made.grown(from, to).unwrap_or(0),
-                late.grown(from, to).unwrap_or(0),
-            );
-            let many = late * MISSED.1 > (made + late) * MISSED.0;
-            let words = || {
-                format!(
-                    "{late} of {} samples of etcd on {node} could not be taken in time",
-                    made + late
-                )
-            };
-            many.then(|| Noise {
-                words: words(),
-                slow_disk: false,
-            })
-        })
+        self.of(component, Measure::Cpu, start, time)
+            .into_keys()
+            .collect()
     }
 
     /// Everything measured on a node: component, quantity, and values over time; growth per second for counters.
@@ -252,59 +228,129 @@ impl Measures {
         &self,
         node: &str,
     ) -> impl Iterator<Item = (&str, Measure, Vec<(Stamp, f64)>)> {
-        let own = self.all.iter().filter(move |((of, ..), _)| of == node);
-        own.map(|((_, component, measure), series)| {
-            (
-                component.as_str(),
-                *measure,
-                if measure.is_counter() {
-                    series.rates()
-                } else {
-                    series.levels()
-                },
-            )
+        let series_of_node = self.series.iter().filter(move |(key, _)| key.node == node);
+        series_of_node.map(|(key, series)| {
+            let values = if key.measure.is_counter() {
+                series.rates()
+            } else {
+                series.levels()
+            };
+            (key.component.as_str(), key.measure, values)
         })
     }
 
-    fn push(&mut self, node: &str, component: &str, measure: Measure, seen: Stamp, value: u64) {
-        self.all
-            .entry((node.to_owned(), component.to_owned(), measure))
-            .or_default()
-            .push(seen, value);
+    /// Why times measured between `from` and `to` are unreliable, if so: too many missed samples, or a disk that was slow before.
+    pub fn noise(&self, from: Stamp, to: Stamp) -> Option<Noise> {
+        let missed_samples = self.missed(from, to);
+        let Some(slow_disk) = self.describe_slow_disk(from) else {
+            return missed_samples;
+        };
+
+        let description = match missed_samples {
+            Some(missed) => format!("{}, and {slow_disk}", missed.words),
+            None => slow_disk,
+        };
+        Some(Noise {
+            words: description,
+            slow_disk: true,
+        })
     }
+
+    /// Whether too many samples were missed between `from` and `to`, because the machine was busy.
+    // RENAME: missed_samples_noise
+    pub fn missed(&self, from: Stamp, to: Stamp) -> Option<Noise> {
+        let range = TimeRange::new(from, to);
+
+        for (node, counts) in &self.sample_counts {
+            let taken = u128::from(counts.taken.growth_in(range).unwrap_or(0));
+            let missed = u128::from(counts.missed.growth_in(range).unwrap_or(0));
+            let total = taken + missed;
+            if missed * 100 > total * MAX_MISSED_PERCENT {
+                return Some(Noise {
+                    words: format!(
+                        "{missed} of {total} samples of etcd on {node} could not be taken in time"
+                    ),
+                    slow_disk: false,
+                });
+            }
+        }
+        None
+    }
+
+    /// `None` if fsyncs were fast enough on all nodes before that time.
+    fn describe_slow_disk(&self, before: Stamp) -> Option<String> {
+        let (node, micros) = self
+            .series
+            .iter()
+            .filter(|(key, _)| key.measure == Measure::FsyncP99)
+            .filter_map(|(key, series)| Some((&key.node, series.value_before(before)?)))
+            .max_by_key(|(_, micros)| *micros)?;
+
+        let slowest = Duration::from_micros(micros);
+        if slowest <= MAX_FSYNC_P99 {
+            return None;
+        }
+        Some(format!(
+            "the disk was slow before anything was done: 99 % of etcd's fsyncs on {node} took up to {}",
+            human(slowest)
+        ))
+    }
+
+    fn series_by_node(
+        &self,
+        component: &str,
+        measure: Measure,
+    ) -> impl Iterator<Item = (&str, &Series)> {
+        self.series
+            .iter()
+            .filter(move |(key, _)| key.component == component && key.measure == measure)
+            .map(|(key, series)| (key.node.as_str(), series))
+    }
+
+    fn series_mut(&mut self, node: &str, component: &str, measure: Measure) -> &mut Series {
+        let key = SeriesKey {
+            node: node.to_owned(),
+            component: component.to_owned(),
+            measure,
+        };
+        self.series.entry(key).or_default()
+    }
+}
+
+/// Any number is accepted, since it comes from outside: one that does not fit becomes the nearest that does.
+fn to_micros(seconds: f64) -> u64 {
+    let duration = Duration::try_from_secs_f64(seconds.max(0.0)).unwrap_or(Duration::MAX);
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::state::fixture::{at_seconds, empty_sample};
 
-    fn at(s: u64) -> Stamp {
-        Stamp {
-            mono: s * 1_000_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
+    fn fsync_metrics(p99: f64) -> EtcdMetrics {
+        EtcdMetrics {
+            fsync_p99: Some(p99),
+            ..EtcdMetrics::default()
         }
     }
 
-    fn looks(s: u64, looks: u64, missed: u64) -> EtcdSample {
+    fn sample(second: u64, taken: u64, missed: u64) -> EtcdSample {
         EtcdSample {
-            seen: at(s),
-            members: None,
-            status: None,
-            error: None,
-            gap_ms: None,
-            looks,
+            looks: taken,
             missed,
+            ..empty_sample(at_seconds(second))
         }
     }
 
     #[test]
     fn amounts_are_by_node_and_kind() {
-        let mut measures = Measures::default();
-        for (s, cpu_us, rss) in [(1, 1_000, 50), (2, 3_000, 70), (3, 4_000, 60)] {
-            measures.used(
+        let mut measurements = Measurements::default();
+        for (second, cpu_us, rss) in [(1, 1_000, 50), (2, 3_000, 70), (3, 4_000, 60)] {
+            measurements.used(
                 "cp-1",
                 "etcd",
-                at(s),
+                at_seconds(second),
                 &Usage {
                     cpu_us,
                     rss,
@@ -313,66 +359,73 @@ mod tests {
             );
         }
         assert_eq!(
-            measures.of("etcd", Measure::Rss, at(0), at(9)),
+            measurements.of("etcd", Measure::Rss, at_seconds(0), at_seconds(9)),
             [("cp-1".to_owned(), 70)].into()
         );
         assert_eq!(
-            measures.of("etcd", Measure::Cpu, at(2), at(3)),
+            measurements.of("etcd", Measure::Cpu, at_seconds(2), at_seconds(3)),
             [("cp-1".to_owned(), 3_000)].into()
         );
         assert!(
-            measures.of("etcd", Measure::Peak, at(0), at(9)).is_empty(),
+            measurements
+                .of("etcd", Measure::Peak, at_seconds(0), at_seconds(9))
+                .is_empty(),
             "the kernel reported none"
         );
         assert!(
-            measures
-                .of("kubelet", Measure::Rss, at(0), at(9))
+            measurements
+                .of("kubelet", Measure::Rss, at_seconds(0), at_seconds(9))
                 .is_empty()
         );
     }
 
     #[test]
-    fn many_missed_looks_are_noise_in_their_own_time_only() {
-        let mut measures = Measures::default();
-        for (s, made, missed) in [(1, 20, 1), (2, 10, 10), (3, 20, 0)] {
-            measures.looked("cp-1", &looks(s, made, missed));
+    fn many_missed_samples_are_noise_only_at_their_time() {
+        let mut measurements = Measurements::default();
+        for (second, taken, missed) in [(1, 20, 1), (2, 10, 10), (3, 20, 0)] {
+            measurements.looked("cp-1", &sample(second, taken, missed));
         }
-        measures.looked(
+        measurements.looked(
             "cp-2",
             &EtcdSample {
                 error: Some("refused".into()),
-                ..looks(3, 1, 60)
+                ..sample(3, 1, 60)
             },
         );
-        let said = measures.noise(at(2), at(2)).map(|noise| noise.words);
+        let description = measurements
+            .noise(at_seconds(2), at_seconds(2))
+            .map(|noise| noise.words);
         assert_eq!(
-            said.as_deref(),
+            description.as_deref(),
             Some("10 of 20 samples of etcd on cp-1 could not be taken in time")
         );
-        assert_eq!(measures.noise(at(3), at(3)), None);
-        measures.looked("cp-2", &looks(4, 1, 7));
+        assert_eq!(measurements.noise(at_seconds(3), at_seconds(3)), None);
+        measurements.looked("cp-2", &sample(4, 1, 7));
         assert_eq!(
-            measures.noise(at(4), at(4)),
+            measurements.noise(at_seconds(4), at_seconds(4)),
             None,
             "it was the first answer after a silence"
         );
-        measures.looked("cp-2", &looks(5, 1, 7));
-        assert!(measures.noise(at(5), at(5)).is_some());
+        measurements.looked("cp-2", &sample(5, 1, 7));
+        assert!(measurements.noise(at_seconds(5), at_seconds(5)).is_some());
     }
 
     #[test]
     fn a_slow_disk_counts_only_as_it_was_before() {
-        let mut measures = Measures::default();
-        let metrics = |p99| EtcdMetrics {
-            fsync_p99: Some(p99),
-            ..EtcdMetrics::default()
-        };
-        measures.metrics("cp-1", at(1), &metrics(0.512));
-        measures.metrics("cp-1", at(5), &metrics(1.024));
-        let said = measures.noise(at(2), at(9)).expect("noise").words;
-        assert!(said.contains("fsyncs on cp-1 took up to 512ms"), "{said}");
+        let mut measurements = Measurements::default();
+
+        measurements.metrics("cp-1", at_seconds(1), &fsync_metrics(0.512));
+        measurements.metrics("cp-1", at_seconds(5), &fsync_metrics(1.024));
+        let description = measurements
+            .noise(at_seconds(2), at_seconds(9))
+            .expect("noise")
+            .words;
+        assert!(
+            description.contains("fsyncs on cp-1 took up to 512ms"),
+            "{description}"
+        );
         assert_eq!(
-            measures.noise(at(1), at(9)),
+            measurements.noise(at_seconds(1), at_seconds(9)),
             None,
             "the task itself made the disk slow"
         );

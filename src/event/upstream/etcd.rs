@@ -6,11 +6,13 @@ use semver::Version;
 use serde::{Deserialize, Serialize};
 
 /// How long a connection between members must have been up before it counts (`HealthInterval`, `server/etcdserver/server.go`).
+// RENAME: MIN_CONNECTION_AGE
 pub const CONNECTED_FOR: Duration = Duration::from_secs(5);
 /// How long etcd tries to change its members or to publish a member's name: 5 s and two election timeouts (`ReqTimeout`,
 /// `server/config/config.go`).
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(7);
 /// The default of `--max-learners`, and the fixed limit of older versions (`server/etcdserver/api/membership/cluster_opts.go`).
+// RENAME: DEFAULT_MAX_LEARNERS
 pub const MAX_LEARNERS: usize = 1;
 
 /// The names of the metrics that verdicts depend on.
@@ -27,7 +29,6 @@ pub mod metric {
     pub const FSYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
 }
 
-/// The quorum for this number of voters.
 pub fn quorum(voters: usize) -> usize {
     voters / 2 + 1
 }
@@ -39,19 +40,22 @@ pub fn is_in_sync(learner_index: u64, leader_index: u64) -> bool {
 
 /// The rules of one version of etcd.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: EtcdRules
 pub struct Rules {
     version: Version,
 }
 
 impl Rules {
     /// The rules of a version, such as `3.6.16`.
-    ///
-    /// # Errors
-    /// If the version is invalid.
-    pub fn of(version: &str) -> Result<Self, String> {
-        let version = Version::parse(version.trim().trim_start_matches('v'))
-            .map_err(|e| format!("{version:?} is not an etcd version such as 3.6.16: {e}"))?;
-        Ok(Self { version })
+    // RENAME: for_version
+    pub fn of(text: &str) -> Result<Self, String> {
+        let number = text.trim().trim_start_matches('v');
+        match Version::parse(number) {
+            Ok(version) => Ok(Self { version }),
+            Err(error) => Err(format!(
+                "{text:?} is not an etcd version such as 3.6.16: {error}"
+            )),
+        }
     }
 
     /// The number of voters, itself included, to which a member must have been connected for [`CONNECTED_FOR`] before it adds another.
@@ -63,11 +67,12 @@ impl Rules {
             patch,
             ..
         } = self.version;
-        let wants_quorum = matches!(
+        let needs_only_quorum = matches!(
             (major, minor, patch),
             (3, 5, 30..) | (3, 6, 11..) | (3, 7.., _) | (4.., _, _)
         );
-        if wants_quorum && voters > 1 {
+
+        if needs_only_quorum && voters > 1 {
             quorum(voters + 1)
         } else {
             voters
@@ -80,6 +85,7 @@ impl Rules {
     }
 
     /// Whether `--max-learners` exists. It was added in 3.6.
+    // RENAME: has_max_learners_flag
     pub fn knows_max_learners(&self) -> bool {
         (self.version.major, self.version.minor) >= (3, 6)
     }
@@ -88,26 +94,29 @@ impl Rules {
 /// What a failed call means for the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+// RENAME: CallFailure
 pub enum Failure {
     /// It never reached etcd: nothing listens there, or the certificates are wrong.
     NotSent,
     /// No answer: a change may have been applied.
     NoAnswer,
-    /// etcd refused.
     Refused {
         /// Its gRPC code.
         code: i32,
         /// The reason, if joinder distinguishes it.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: Option<Refusal>,
     },
 }
 
 /// gRPC codes of calls that had no effect: `InvalidArgument`, `NotFound`, `PermissionDenied`, `ResourceExhausted`,
 /// `FailedPrecondition`, `OutOfRange`, `Unauthenticated`.
-const REJECTED: [i32; 7] = [3, 5, 7, 8, 9, 11, 16];
+const NO_EFFECT_CODES: [i32; 7] = [3, 5, 7, 8, 9, 11, 16];
 
 impl Failure {
     /// Classifies etcd's answer.
+    // RENAME: from_refusal
     pub fn refused(code: i32, message: &str) -> Self {
         Self::Refused {
             code,
@@ -116,6 +125,7 @@ impl Failure {
     }
 
     /// Whether the call certainly had no effect, and will have none.
+    // RENAME: had_no_effect
     pub fn is_final(self) -> bool {
         match self {
             // the code is `Unavailable` in 3.5, and `FailedPrecondition` in 3.6
@@ -125,7 +135,7 @@ impl Failure {
                 ..
             } => true,
             Self::NoAnswer => false,
-            Self::Refused { code, .. } => REJECTED.contains(&code),
+            Self::Refused { code, .. } => NO_EFFECT_CODES.contains(&code),
         }
     }
 
@@ -138,7 +148,7 @@ impl Failure {
                 ..
             } => false,
             Self::NoAnswer | Self::Refused { why: Some(_), .. } => true,
-            Self::Refused { code, why: None } => !REJECTED.contains(&code),
+            Self::Refused { code, why: None } => !NO_EFFECT_CODES.contains(&code),
         }
     }
 }
@@ -158,6 +168,8 @@ pub enum Refusal {
     /// etcd is overloaded.
     TooManyRequests,
     /// Learners do not support this call.
+    #[serde(rename = "learner")]
+    // RENAME: UnsupportedByLearner
     Learner,
 }
 
@@ -173,6 +185,7 @@ const REFUSALS: [(&str, Refusal); 6] = [
 
 impl Refusal {
     /// The refusal that a text contains: etcd's own message, or an error or log line of kubeadm that repeats it.
+    // RENAME: find_in
     pub fn in_text(text: &str) -> Option<Self> {
         REFUSALS
             .iter()
@@ -181,6 +194,7 @@ impl Refusal {
     }
 
     /// The part of etcd's message by which it is recognized.
+    // RENAME: message_part
     pub fn text(self) -> &'static str {
         REFUSALS
             .iter()
@@ -200,13 +214,13 @@ pub enum Alarm {
 
 impl Alarm {
     /// Reads `memberID:1 alarm:NOSPACE ` (`AlarmMember.String`; 3.5.16, 3.6.16); `None` for an error that is not an alarm.
+    // RENAME: parse
     pub fn of(error: &str) -> Option<Self> {
         let (_, name) = error.split_once("alarm:")?;
-        Some(if name.trim() == "NOSPACE" {
-            Self::NoSpace
-        } else {
-            Self::Corrupt
-        })
+        match name.trim() {
+            "NOSPACE" => Some(Self::NoSpace),
+            _ => Some(Self::Corrupt),
+        }
     }
 }
 
@@ -232,6 +246,7 @@ pub enum LogMessage {
 
 /// `msg` of a log line, and the key that names the member (`server/etcdserver/api/membership/cluster.go`, `server/etcdserver/server.go`,
 /// `server/embed`; 3.5.16, 3.6.16).
+// RENAME: LOG_MESSAGES
 pub const LOG: [(&str, LogMessage, &str); 7] = [
     ("starting an etcd server", LogMessage::Starting, ""),
     ("added member", LogMessage::Added, "added-peer-id"),
@@ -261,7 +276,7 @@ mod tests {
     #[test]
     fn connections_to_all_voters_or_to_the_next_quorum_are_needed() {
         // columns: 1 to 5 and 7 voters
-        for (version, want) in [
+        for (version, expected) in [
             ("3.4.23", [1, 2, 3, 4, 5, 7]),
             ("3.5.29", [1, 2, 3, 4, 5, 7]),
             ("3.5.30", [1, 2, 3, 3, 4, 5]),
@@ -272,7 +287,7 @@ mod tests {
             let rules = Rules::of(version).expect("a version");
             assert_eq!(
                 [1, 2, 3, 4, 5, 7].map(|voters| rules.connections_needed(voters)),
-                want,
+                expected,
                 "{version}"
             );
         }
@@ -290,8 +305,8 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_says_whether_to_try_again_and_whether_anything_was_done() {
-        for (code, message, why, temporary, is_final) in [
+    fn a_refusal_is_classified_as_temporary_and_as_without_effect() {
+        for (code, message, reason, is_temporary, had_no_effect) in [
             (
                 9,
                 "too many learner members in cluster",
@@ -342,12 +357,9 @@ mod tests {
             (4, "context deadline exceeded", None, true, false),
         ] {
             let failure = Failure::refused(code, &format!("etcdserver: {message}"));
-            assert_eq!(failure, Failure::Refused { code, why }, "{message}");
-            assert_eq!(
-                (failure.is_temporary(), failure.is_final()),
-                (temporary, is_final),
-                "{message}"
-            );
+            assert_eq!(failure, Failure::Refused { code, why: reason }, "{message}");
+            assert_eq!(failure.is_temporary(), is_temporary, "{message}");
+            assert_eq!(failure.is_final(), had_no_effect, "{message}");
         }
         assert_eq!(
             Refusal::in_text("Failed to add etcd member: etcdserver: unhealthy cluster"),
@@ -356,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn alarms_are_told_from_other_errors() {
+    fn only_errors_that_name_an_alarm_are_alarms() {
         for (error, alarm) in [
             ("memberID:1 alarm:NOSPACE ", Some(Alarm::NoSpace)),
             ("memberID:1 alarm:CORRUPT ", Some(Alarm::Corrupt)),

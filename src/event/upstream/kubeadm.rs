@@ -9,35 +9,47 @@ pub const NEWEST_KNOWN_MINOR: u64 = 37;
 /// kubeadm is about to ask etcd to add its member (`phases/etcd/local.go`).
 pub const ADDING_MEMBER: &str = "[etcd] Adding etcd member";
 
-/// Texts in kubeadm's lines, and the part of a join that begins with them.
-const WORDS: [(&str, SpanKind); 8] = [
-    ("[preflight] Discovering cluster-info", SpanKind::Discovery), // cmd/join.go
+/// Texts in kubeadm's lines, and the span of a join that begins with them.
+const SPAN_MARKERS: [(&str, SpanKind); 8] = [
+    // cmd/join.go
+    ("[preflight] Discovering cluster-info", SpanKind::Discovery),
+    // cmd/join.go
     (
         "[preflight] Fetching init configuration",
         SpanKind::Preflight,
-    ), // cmd/join.go
-    ("Failed to add etcd member: ", SpanKind::SlotWait),           // util/etcd/etcd.go
-    ("[etcd] Announced new etcd member", SpanKind::EtcdStart),     // phases/etcd/local.go
-    ("[etcd] The learner was promoted", SpanKind::EtcdPublish),    // util/etcd/etcd.go
+    ),
+    // util/etcd/etcd.go
+    ("Failed to add etcd member: ", SpanKind::SlotWait),
+    // phases/etcd/local.go
+    ("[etcd] Announced new etcd member", SpanKind::EtcdStart),
+    // util/etcd/etcd.go
+    ("[etcd] The learner was promoted", SpanKind::EtcdPublish),
+    // phases/etcd/local.go
     (
         "[etcd] Waiting for the new etcd member to join the cluster",
         SpanKind::EtcdPublish,
-    ), // phases/etcd/local.go
+    ),
+    // cmd/phases/join/kubelet.go
     (
         "[kubelet-start] Waiting for the kubelet to perform the TLS",
         SpanKind::KubeletCertificate,
-    ), // cmd/phases/join/kubelet.go
+    ),
+    // util/apiclient/wait.go
     (
         "[kubelet-check] Waiting for a healthy kubelet",
         SpanKind::KubeletCertificate,
-    ), // util/apiclient/wait.go
+    ),
 ];
 
-/// The part of a join that begins with this line, if any.
+/// The span of a join that begins with this line, if any.
+// RENAME: span_begun_by
 pub fn part(line: &str) -> Option<SpanKind> {
-    if let Some((_, part)) = WORDS.iter().find(|(words, _)| line.contains(words)) {
-        return Some(*part);
+    for (marker, span) in SPAN_MARKERS {
+        if line.contains(marker) {
+            return Some(span);
+        }
     }
+
     match phase(line)? {
         "download-certs" | "certs" | "kubeconfig" | "control-plane" | "check-etcd"
         | "kubelet-start" => Some(SpanKind::Prepare),
@@ -47,13 +59,18 @@ pub fn part(line: &str) -> Option<SpanKind> {
 }
 
 /// The phase of a line: `[etcd] Waiting …` gives `etcd`. Log lines of `--v` begin with `I0512 12:00:00` instead.
+// RENAME: parse_phase
 pub fn phase(line: &str) -> Option<&str> {
-    let inside = line.strip_prefix('[')?.split_once(']')?.0;
-    let plain = !inside.is_empty()
-        && inside
+    let (label, _) = line.strip_prefix('[')?.split_once(']')?;
+    let is_name = !label.is_empty()
+        && label
             .bytes()
-            .all(|b| b.is_ascii_lowercase() || b == b'-' || b == b'/');
-    (plain && inside != "apiclient").then_some(inside)
+            .all(|byte| matches!(byte, b'a'..=b'z' | b'-' | b'/'));
+    if is_name && label != "apiclient" {
+        Some(label)
+    } else {
+        None
+    }
 }
 
 /// Whether an error only says that a wait timed out, but not what it waited for. The texts are from Go's `context` and `wait`.
@@ -76,11 +93,12 @@ pub const ETCD_UNAVAILABLE: &str = "timeout waiting for etcd cluster to be avail
 pub const NO_CERTIFICATE: &str = "failed while waiting for TLS bootstrap";
 
 /// When kubeadm failed, for a message.
+// RENAME: describe_phase
 pub fn in_phase(phase: Option<&str>) -> String {
-    phase.map_or_else(
-        || "before its first phase".to_owned(),
-        |phase| format!("in phase {phase}"),
-    )
+    match phase {
+        Some(phase) => format!("in phase {phase}"),
+        None => "before its first phase".to_owned(),
+    }
 }
 
 #[cfg(test)]
@@ -89,7 +107,7 @@ mod tests {
 
     #[test]
     fn lines_of_a_real_join_are_marked() {
-        for (line, want) in [
+        for (line, expected) in [
             (
                 "I1201 14:47:09.350138      99 join.go:553] [preflight] Discovering cluster-info",
                 Some(SpanKind::Discovery),
@@ -133,13 +151,13 @@ mod tests {
             ),
             ("", None),
         ] {
-            assert_eq!(part(line), want, "{line}");
+            assert_eq!(part(line), expected, "{line}");
         }
     }
 
     #[test]
     fn phases_are_in_brackets_at_the_beginning_of_a_line() {
-        for (line, want) in [
+        for (line, expected) in [
             (
                 "[etcd] Creating static Pod manifest for local etcd",
                 Some("etcd"),
@@ -153,7 +171,7 @@ mod tests {
             ("	[WARNING SystemVerification]: x", None),
             ("", None),
         ] {
-            assert_eq!(phase(line), want, "{line}");
+            assert_eq!(phase(line), expected, "{line}");
         }
     }
 

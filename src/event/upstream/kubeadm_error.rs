@@ -7,15 +7,16 @@
 use crate::sys::process::Pipe;
 
 /// Precedes each error of a phase (`cmd/phases/workflow/runner.go`).
-const IN_PHASE: &str = "error execution phase ";
+const PHASE_PREFIX: &str = "error execution phase ";
 /// Precedes each error since 1.34.
-const PREFIX: &str = "error: ";
+const ERROR_PREFIX: &str = "error: ";
 /// What follows an error in place of a stack.
 const HINTS: [&str; 2] = ["no stack trace", "To see the stack trace of this error"];
 /// Begins a failed preflight check. Since 1.34 these are printed before the error, and are not a part of it.
 const FAILED_CHECK: &str = "[ERROR ";
 
 /// kubeadm's whole error, with the preflight checks that failed. `None` if it printed none.
+// RENAME: find_error
 pub fn error(output: &[(Pipe, String)]) -> Option<String> {
     let (stream, _) = output
         .iter()
@@ -28,7 +29,7 @@ pub fn error(output: &[(Pipe, String)]) -> Option<String> {
 
     let mut error = match start_of_message(&lines) {
         Some(start) => message_from(&lines[start..]),
-        None => unwrap_causes(&lines)?,
+        None => join_causes(&lines)?,
     };
 
     if error.contains("preflight") {
@@ -44,17 +45,18 @@ pub fn error(output: &[(Pipe, String)]) -> Option<String> {
 
 /// The phase that an error names, as kubeadm's help calls it: `etcd-join`.
 pub fn failed_phase(error: &str) -> Option<&str> {
-    error.strip_prefix(IN_PHASE)?.split([':', '\n']).next()
+    error.strip_prefix(PHASE_PREFIX)?.split([':', '\n']).next()
 }
 
 /// An error without the phase that it occurred in.
+// RENAME: strip_phase
 pub fn reason(error: &str) -> &str {
-    match error
-        .strip_prefix(IN_PHASE)
-        .and_then(|rest| rest.split_once(':'))
+    if let Some(rest) = error.strip_prefix(PHASE_PREFIX)
+        && let Some((_phase, reason)) = rest.split_once(':')
     {
-        Some((_, reason)) => reason.trim_start(),
-        None => error,
+        reason.trim_start()
+    } else {
+        error
     }
 }
 
@@ -64,16 +66,13 @@ fn start_of_message(lines: &[&str]) -> Option<usize> {
         return None;
     }
 
-    let in_phase = lines.iter().rposition(|line| {
-        line.strip_prefix(PREFIX)
-            .unwrap_or(line)
-            .starts_with(IN_PHASE)
-    });
-    in_phase.or_else(|| {
-        // the message may quote another program, whose lines begin in the same way
-        let last = lines.iter().rposition(|line| begins_error(line))?;
-        (end_of_log(&lines[..last])..=last).find(|index| begins_error(lines[*index]))
-    })
+    if let Some(start) = lines.iter().rposition(|line| begins_phase_error(line)) {
+        return Some(start);
+    }
+
+    // the message may quote another program, whose lines begin in the same way
+    let last = lines.iter().rposition(|line| begins_error(line))?;
+    (end_of_log(&lines[..last])..=last).find(|index| begins_error(lines[*index]))
 }
 
 /// The message that these lines begin with.
@@ -84,14 +83,14 @@ fn message_from(lines: &[&str]) -> String {
     let message = lines[..end].join("\n");
 
     message
-        .strip_prefix(PREFIX)
+        .strip_prefix(ERROR_PREFIX)
         .unwrap_or(&message)
         .trim_end()
         .to_owned()
 }
 
 /// Joins an error that is printed cause by cause into the message that newer versions print.
-fn unwrap_causes(lines: &[&str]) -> Option<String> {
+fn join_causes(lines: &[&str]) -> Option<String> {
     // a panic has a stack too, but is not an error that kubeadm reports
     if lines.iter().any(|line| line.starts_with("goroutine ")) {
         return None;
@@ -111,8 +110,11 @@ fn unwrap_causes(lines: &[&str]) -> Option<String> {
         }
     }
 
+    if messages.is_empty() {
+        return None;
+    }
     messages.reverse();
-    (!messages.is_empty()).then(|| messages.join(": "))
+    Some(messages.join(": "))
 }
 
 /// A cause from another library has no stack, so the message that wraps it follows in the next line.
@@ -140,22 +142,32 @@ fn end_of_log(lines: &[&str]) -> usize {
 
 /// `I0512 09:32:58.6 …`, a line of the etcd client, or a preflight warning.
 fn is_log_entry(line: &str) -> bool {
-    let date = line
-        .strip_prefix(['I', 'W', 'E'])
-        .and_then(|rest| rest.split_once(' '))
-        .map(|(date, _)| date);
-    let is_klog =
-        date.is_some_and(|date| date.len() == 4 && date.bytes().all(|byte| byte.is_ascii_digit()));
+    is_klog_entry(line)
+        || line.starts_with("{\"level\"")
+        || line.trim_start().starts_with("[WARNING ")
+}
 
-    is_klog || line.starts_with("{\"level\"") || line.trim_start().starts_with("[WARNING ")
+fn is_klog_entry(line: &str) -> bool {
+    let Some(after_level) = line.strip_prefix(['I', 'W', 'E']) else {
+        return false;
+    };
+    let Some((date, _)) = after_level.split_once(' ') else {
+        return false;
+    };
+    date.len() == 4 && date.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn begins_error(line: &str) -> bool {
-    line.starts_with(PREFIX) || line.starts_with(IN_PHASE)
+    line.starts_with(ERROR_PREFIX) || line.starts_with(PHASE_PREFIX)
+}
+
+fn begins_phase_error(line: &str) -> bool {
+    let message = line.strip_prefix(ERROR_PREFIX).unwrap_or(line);
+    message.starts_with(PHASE_PREFIX)
 }
 
 fn names_only_phase(line: &str) -> bool {
-    line.starts_with(IN_PHASE) && !line.contains(':')
+    line.starts_with(PHASE_PREFIX) && !line.contains(':')
 }
 
 /// Whether the line belongs to a stack, which has a function and its place in the source in turn, or is a hint.
@@ -212,7 +224,7 @@ mod tests {
     #[test]
     fn an_error_of_several_lines_is_kept_whatever_follows_it() {
         let message = format!("error execution phase preflight: \n{CAUSE}");
-        for prefix in [PREFIX, ""] {
+        for prefix in [ERROR_PREFIX, ""] {
             for end in [STACK, "no stack trace", HINT, ""] {
                 assert_eq!(
                     error_after_log(&format!("{prefix}{message}\n\n\n{end}")).as_ref(),

@@ -1,0 +1,75 @@
+//! What is known about a case before it runs, as recorded in its first event.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// Facts about a case that verdicts need, in addition to the descriptions of its tasks.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CasePlan {
+    /// The cluster's name, with which its nodes' names begin.
+    pub cluster: String,
+    /// How many learners etcd allows at a time.
+    pub max_learners: usize,
+    /// What the time limits were multiplied with (`--patience`); 0 in format 3, which has no such factor.
+    #[serde(default)]
+    pub patience: u32,
+    /// Programs that the user provided instead of those in the image: `kubeadm`, `kubelet`, `etcd`.
+    #[serde(rename = "replaced")]
+    // RENAME: replaced_programs
+    pub replaced: Vec<String>,
+    /// Whether the user named an image that is not a release, so that its versions do not say which bugs it has.
+    #[serde(default)]
+    #[serde(rename = "own_image")]
+    // RENAME: has_custom_image
+    pub own_image: bool,
+    /// The image that the cluster is created from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub node_image: Option<Box<UsedImage>>,
+    /// The image that the last step `upgrade` goes to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upgrade_image: Option<Box<UsedImage>>,
+    /// Whether an inconclusive invariant lacks evidence that joinder tried to collect. In events of joinder 0.2.0 and older, it
+    /// may as well have had nothing to judge.
+    #[serde(default)]
+    pub requires_evidence: bool,
+    /// The workflow of this case, with imports, variables and matrix resolved. It can be read like a file and gives the same plan.
+    pub workflow: Value,
+}
+
+/// An image that a case runs with.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UsedImage {
+    /// As the user wrote it, if they did.
+    pub name: String,
+    /// Its version of Kubernetes; empty for etcd alone.
+    pub kubernetes: String,
+    /// Its version of etcd; empty if that is not known.
+    pub etcd: String,
+    /// Its short ID, if it is the user's own build: that may be built again under the same name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "own_id")]
+    // RENAME: custom_id
+    pub own_id: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskPlan {
+    /// Counts from 1.
+    pub index: usize,
+    /// The index of the group that it belongs to.
+    pub group: Option<usize>,
+    pub name: String,
+    /// What it does, in a few words.
+    #[serde(rename = "what")]
+    // RENAME: summary
+    pub what: String,
+    /// A longer description; may be empty.
+    pub description: String,
+    #[serde(rename = "limit")]
+    // RENAME: timeout
+    pub limit: Duration,
+    /// Whether it runs even after a failure or a stop.
+    pub force: bool,
+}

@@ -1,0 +1,123 @@
+//! Verdicts together with descriptions of the events that they refer to.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::describe_event::{describe, observation_time};
+use crate::event::{Entry, Event, Judgement, Verdict};
+use crate::sys::clock::Stamp;
+
+/// A verdict and the events that show it, in words.
+#[derive(Clone, Debug)]
+// RENAME: ExplainedVerdict
+pub struct Seen {
+    pub judgement: Judgement,
+    // RENAME: evidence
+    pub shown: Vec<Shown>,
+    /// The time that the times of its evidence are relative to.
+    time_origin: Stamp,
+}
+
+impl Seen {
+    // RENAME: evidence_lines
+    pub fn lines(&self) -> impl Iterator<Item = String> {
+        self.shown.iter().map(|line| line.format(self.time_origin))
+    }
+}
+
+/// An event that shows a verdict.
+#[derive(Clone, Debug)]
+// RENAME: EvidenceLine
+pub struct Shown {
+    /// Number of the event.
+    pub seq: u64,
+    /// When it was observed and what it shows; `None` for an event that cannot be put into words.
+    // RENAME: description
+    pub sample: Option<(Stamp, Arc<str>)>,
+    /// Whether it is only the last sample before the verdict, which the verdict does not refer to.
+    // RENAME: is_fallback
+    pub last: bool,
+}
+
+impl Shown {
+    fn format(&self, time_origin: Stamp) -> String {
+        let seq = self.seq;
+        let Some((time, text)) = &self.sample else {
+            return format!("event {seq}");
+        };
+
+        let prefix = if self.last { "last seen: " } else { "" };
+        let seconds = time.since(time_origin).as_secs_f64();
+        format!("{prefix}event {seq} at {seconds:.1}s: {text}")
+    }
+}
+
+/// Descriptions of the events that verdicts may refer to.
+#[derive(Clone, Debug, Default)]
+pub(super) struct EvidenceLog {
+    descriptions_by_seq: BTreeMap<u64, (Stamp, Arc<str>)>,
+    /// Member lists repeat, so each text is stored once.
+    texts: BTreeSet<Arc<str>>,
+    last_member_list_seq: Option<u64>,
+}
+
+impl EvidenceLog {
+    pub(super) fn record(&mut self, entry: &Entry) {
+        let Some(text) = describe(&entry.event) else {
+            return;
+        };
+        let text = self.intern(&text);
+        self.descriptions_by_seq
+            .insert(entry.seq, (observation_time(entry), text));
+
+        if let Event::Etcd { sample, .. } = &entry.event
+            && sample.members.is_some()
+        {
+            self.last_member_list_seq = Some(entry.seq);
+        }
+    }
+
+    /// A verdict on the member list without evidence is shown with the last list before it: the list that it is based on was
+    /// requested separately and is in no sample.
+    pub(super) fn explain(&self, judgement: &Judgement, time_origin: Stamp) -> Seen {
+        let mut evidence: Vec<Shown> = judgement
+            .evidence
+            .iter()
+            .map(|seq| self.line_for(*seq))
+            .collect();
+
+        let needs_fallback = evidence.is_empty()
+            && judgement.name == "members"
+            && judgement.verdict != Verdict::Pass;
+        if needs_fallback && let Some(seq) = self.last_member_list_seq {
+            evidence.push(Shown {
+                last: true,
+                ..self.line_for(seq)
+            });
+        }
+
+        Seen {
+            judgement: judgement.clone(),
+            shown: evidence,
+            time_origin,
+        }
+    }
+
+    fn line_for(&self, seq: u64) -> Shown {
+        Shown {
+            seq,
+            sample: self.descriptions_by_seq.get(&seq).cloned(),
+            last: false,
+        }
+    }
+
+    fn intern(&mut self, text: &str) -> Arc<str> {
+        if let Some(shared) = self.texts.get(text) {
+            return Arc::clone(shared);
+        }
+
+        let shared: Arc<str> = Arc::from(text);
+        self.texts.insert(Arc::clone(&shared));
+        shared
+    }
+}

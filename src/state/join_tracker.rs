@@ -1,0 +1,276 @@
+//! Follows each node's join through the events, and says how its time was spent once the node is Ready.
+
+use std::collections::BTreeMap;
+
+use super::join_timeline::JoinTimeline;
+use super::{Life, Stretch};
+use crate::event::upstream::kubeadm;
+use crate::event::{Entry, EtcdWord, Event, MemberId, Moment, Notice, Work};
+use crate::sys::clock::Stamp;
+
+/// The joins whose spans are not published yet.
+#[derive(Clone, Debug, Default)]
+pub(super) struct JoinTracker {
+    joins_by_node: BTreeMap<String, OpenJoin>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct OpenJoin {
+    timeline: JoinTimeline,
+    /// Whether its last kubeadm has succeeded and its API server serves.
+    has_succeeded: bool,
+}
+
+pub(super) struct FinishedJoin {
+    pub(super) node: String,
+    /// The parts of the join, then the whole.
+    pub(super) spans: Vec<Stretch>,
+}
+
+impl JoinTracker {
+    /// Applies an event; returns the join that it completes, if any.
+    pub(super) fn apply(
+        &mut self,
+        entry: &Entry,
+        members: &BTreeMap<MemberId, Life>,
+    ) -> Option<FinishedJoin> {
+        if let Event::KubeadmStarted { node, argv } = &entry.event
+            && argv.get(1).is_some_and(|command| command == "join")
+        {
+            let join = self.joins_by_node.entry(node.clone()).or_default();
+            join.timeline.command_starts.push(entry.at);
+        }
+
+        let node = affected_node(&entry.event, members)?;
+        let join = self.joins_by_node.get_mut(node)?;
+        join.apply(entry);
+
+        if join.is_finished_by(&entry.event) {
+            self.finish(node)
+        } else {
+            None
+        }
+    }
+
+    /// Finishes the joins that succeeded although their nodes were never seen Ready.
+    pub(super) fn finish_succeeded_joins(&mut self) -> Vec<FinishedJoin> {
+        let nodes: Vec<String> = self
+            .joins_by_node
+            .iter()
+            .filter(|(_, join)| join.has_succeeded)
+            .map(|(node, _)| node.clone())
+            .collect();
+        nodes.iter().filter_map(|node| self.finish(node)).collect()
+    }
+
+    fn finish(&mut self, node: &str) -> Option<FinishedJoin> {
+        let timeline = self.joins_by_node.remove(node)?.timeline;
+        let mut spans = timeline.spans();
+        spans.push(timeline.total_span()?);
+        Some(FinishedJoin {
+            node: node.to_owned(),
+            spans,
+        })
+    }
+}
+
+impl OpenJoin {
+    fn apply(&mut self, entry: &Entry) {
+        match &entry.event {
+            Event::KubeadmLine {
+                seen: observed_at,
+                line,
+                ..
+            } => {
+                if let Some(kind) = kubeadm::part(line) {
+                    self.timeline.add_mark(*observed_at, kind);
+                }
+            }
+            Event::KubeadmFinished { .. } => self.timeline.command_ends.push(entry.at),
+            Event::Worked {
+                work: Work::Join, ..
+            } => self.has_succeeded = true,
+            Event::Member {
+                moment: milestone,
+                seen: observed_at,
+                ..
+            } => match milestone {
+                Moment::Started => self.timeline.member_started = Some(*observed_at),
+                Moment::Promoted => self.timeline.member_promoted = Some(*observed_at),
+                _ => {}
+            },
+            Event::Noticed {
+                seen: observed_at,
+                notice,
+                ..
+            } => self.apply_notice(notice, *observed_at),
+            _ => {}
+        }
+    }
+
+    fn apply_notice(&mut self, notice: &Notice, time: Stamp) {
+        match notice {
+            Notice::ProcessStarted { component, .. } if component == "kube-apiserver" => {
+                self.timeline.api_server_starts.push(time);
+            }
+            Notice::NodeReady => self.timeline.node_ready = Some(time),
+            Notice::EtcdLog {
+                word: EtcdWord::Serving,
+                ..
+            } => {
+                self.timeline.member_serving.get_or_insert(time);
+            }
+            _ => {}
+        }
+    }
+
+    /// A join is finished when kubeadm fails, or when it has succeeded and the node is Ready, in either order.
+    fn is_finished_by(&self, event: &Event) -> bool {
+        let is_complete = self.has_succeeded && self.timeline.node_ready.is_some();
+        match event {
+            Event::KubeadmFinished {
+                code: exit_code, ..
+            } => *exit_code != Some(0) || is_complete,
+            Event::Noticed {
+                notice: Notice::NodeReady,
+                ..
+            }
+            | Event::Worked {
+                work: Work::Join, ..
+            } => is_complete,
+            _ => false,
+        }
+    }
+}
+
+/// The node that an event is about, if the event can belong to a join.
+fn affected_node<'a>(event: &'a Event, members: &'a BTreeMap<MemberId, Life>) -> Option<&'a str> {
+    match event {
+        Event::KubeadmLine { node, .. }
+        | Event::KubeadmFinished { node, .. }
+        | Event::Noticed { node, .. }
+        | Event::Worked {
+            on: node,
+            work: Work::Join,
+            ..
+        } => Some(node),
+        Event::Member { id, .. } => members.get(id)?.node.as_deref(),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::event::SpanKind;
+    use crate::state::fixture::at_millis;
+
+    fn apply(tracker: &mut JoinTracker, millis: u64, event: Event) -> Option<FinishedJoin> {
+        let entry = Entry {
+            seq: millis,
+            at: at_millis(millis),
+            event,
+        };
+        tracker.apply(&entry, &BTreeMap::new())
+    }
+
+    fn started(node: &str, command: &str) -> Event {
+        Event::KubeadmStarted {
+            node: node.into(),
+            argv: vec!["kubeadm".into(), command.into()],
+        }
+    }
+
+    fn finished(node: &str, exit_code: i32) -> Event {
+        Event::KubeadmFinished {
+            node: node.into(),
+            code: Some(exit_code),
+            phase: None,
+            error: None,
+            took: Duration::ZERO,
+        }
+    }
+
+    fn line(node: &str, millis: u64, line: &str) -> Event {
+        Event::KubeadmLine {
+            node: node.into(),
+            seen: at_millis(millis),
+            line: line.into(),
+        }
+    }
+
+    fn joined(node: &str) -> Event {
+        Event::Worked {
+            work: Work::Join,
+            on: node.into(),
+            began: at_millis(0),
+            took: Duration::ZERO,
+        }
+    }
+
+    fn ready(node: &str, millis: u64) -> Event {
+        Event::Noticed {
+            node: node.into(),
+            seen: at_millis(millis),
+            notice: Notice::NodeReady,
+        }
+    }
+
+    #[test]
+    fn a_join_is_finished_by_success_and_readiness_in_any_order() {
+        for [first, second] in [
+            [joined("cp-2"), ready("cp-2", 5_000)],
+            [ready("cp-2", 5_000), joined("cp-2")],
+        ] {
+            let mut tracker = JoinTracker::default();
+            for event in [
+                started("cp-2", "join"),
+                line("cp-2", 100, "[certs] Generating"),
+                finished("cp-2", 0),
+            ] {
+                assert!(apply(&mut tracker, 4_000, event).is_none());
+            }
+            assert!(
+                apply(&mut tracker, 5_000, ready("cp-9", 5_000)).is_none(),
+                "another node"
+            );
+            assert!(apply(&mut tracker, 5_000, first).is_none());
+
+            let join = apply(&mut tracker, 5_001, second).expect("finished");
+            assert_eq!(join.node, "cp-2");
+            assert_eq!(
+                join.spans.last().map(|total| total.took),
+                Some(Duration::from_secs(1))
+            );
+            assert!(tracker.finish_succeeded_joins().is_empty());
+        }
+    }
+
+    #[test]
+    fn a_failed_join_is_finished_at_once_and_one_that_is_never_ready_at_the_end() {
+        let mut tracker = JoinTracker::default();
+        apply(&mut tracker, 0, started("cp-2", "join"));
+        apply(&mut tracker, 0, started("cp-3", "join"));
+
+        let failed = apply(&mut tracker, 2_000, finished("cp-3", 1)).expect("finished");
+        let kinds: Vec<SpanKind> = failed.spans.iter().map(|span| span.kind).collect();
+        assert_eq!(kinds, [SpanKind::Preflight, SpanKind::Join]);
+
+        apply(&mut tracker, 3_000, finished("cp-2", 0));
+        assert!(
+            tracker.finish_succeeded_joins().is_empty(),
+            "its API server does not serve yet"
+        );
+        apply(&mut tracker, 3_100, joined("cp-2"));
+        assert_eq!(tracker.finish_succeeded_joins().len(), 1);
+    }
+
+    #[test]
+    fn init_is_no_join() {
+        let mut tracker = JoinTracker::default();
+        apply(&mut tracker, 0, started("cp-1", "init"));
+        assert!(apply(&mut tracker, 1, finished("cp-1", 1)).is_none());
+    }
+}

@@ -1,0 +1,131 @@
+//! The state of one task: its progress, verdicts and last output.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use super::Seen;
+use super::bounded::push_bounded;
+use crate::event::{Outcome, TaskPlan, Verdict};
+use crate::sys::clock::Stamp;
+
+const MAX_LAST_LINES: usize = 20;
+
+#[derive(Clone, Debug)]
+// RENAME: TaskRecord
+pub struct Task {
+    pub plan: TaskPlan,
+    pub state: TaskState,
+    /// The verdicts on its expectations.
+    pub verdicts: Vec<Seen>,
+    /// The end of its output.
+    // RENAME: last_lines
+    pub tail: VecDeque<String>,
+    /// When it began and ended, if known.
+    // RENAME: run_time
+    pub ran: Option<(Stamp, Option<Stamp>)>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TaskState {
+    Waiting,
+    Running {
+        began: Stamp,
+    },
+    Ended {
+        outcome: Outcome,
+        /// Whether this makes the case fail.
+        // RENAME: counts_as_failure
+        counts: bool,
+        // RENAME: duration
+        took: Duration,
+    },
+}
+
+impl Task {
+    pub(super) fn new(plan: TaskPlan) -> Self {
+        Self {
+            plan,
+            state: TaskState::Waiting,
+            verdicts: Vec::new(),
+            tail: VecDeque::new(),
+            ran: None,
+        }
+    }
+
+    /// Whether it makes the case fail.
+    pub fn failed(&self) -> bool {
+        matches!(self.state, TaskState::Ended { counts: true, .. })
+    }
+
+    /// Whether it was stopped before its end, or has not ended.
+    // RENAME: is_unfinished
+    pub fn stopped(&self) -> bool {
+        match &self.state {
+            TaskState::Waiting | TaskState::Running { .. } => true,
+            TaskState::Ended { outcome, .. } => *outcome == Outcome::Stopped,
+        }
+    }
+
+    /// Whether it has ended without making the case fail, whatever its verdicts are.
+    // RENAME: ignores_failures
+    pub fn forgiven(&self) -> bool {
+        matches!(self.state, TaskState::Ended { counts: false, .. })
+    }
+
+    /// Why its step failed, if it did.
+    // RENAME: step_error
+    pub fn trouble(&self) -> Option<String> {
+        let TaskState::Ended { outcome, .. } = &self.state else {
+            return None;
+        };
+        match outcome {
+            Outcome::NotStarted { reason } => Some(format!("it could not be started: {reason}")),
+            _ => outcome.reason(),
+        }
+    }
+
+    pub(super) fn start(&mut self, time: Stamp) {
+        self.state = TaskState::Running { began: time };
+        self.ran = Some((time, None));
+    }
+
+    pub(super) fn finish(
+        &mut self,
+        time: Stamp,
+        outcome: Outcome,
+        counts_as_failure: bool,
+        duration: Duration,
+    ) {
+        self.state = TaskState::Ended {
+            outcome,
+            counts: counts_as_failure,
+            took: duration,
+        };
+        if let Some((_, ended)) = &mut self.ran {
+            *ended = Some(time);
+        }
+    }
+
+    /// `node` is empty for a process on this machine.
+    pub(super) fn record_output(&mut self, node: &str, line: &str) {
+        let line = if node.is_empty() {
+            line.to_owned()
+        } else {
+            format!("{node}: {line}")
+        };
+        push_bounded(&mut self.tail, line, MAX_LAST_LINES);
+    }
+
+    /// If a verdict fails after the task's end, as for a fault that lasts until the run's end, the task counts as failed.
+    pub(super) fn record_verdict(&mut self, verdict: Seen) {
+        if verdict.judgement.verdict == Verdict::Fail
+            && let TaskState::Ended {
+                counts: counts_as_failure,
+                ..
+            } = &mut self.state
+        {
+            *counts_as_failure = true;
+        }
+        self.verdicts.push(verdict);
+    }
+}
