@@ -5,27 +5,38 @@ use std::path::Path;
 use super::file::suggestion;
 use crate::sys::packed::{Packed, packed};
 
-const PACKED: Packed = packed!("examples");
+/// Names and texts in turn, each ended by a zero byte.
+const PACKED_EXAMPLES: Packed = packed!("examples");
 
 /// All examples, sorted: the name, such as `join/parallel`, and the text.
+// RENAME: list_examples
 pub(crate) fn examples() -> Vec<(String, String)> {
-    let all = PACKED.text().unwrap_or_default();
-    let parts: Vec<&str> = all.split_terminator('\0').collect();
-    parts
-        .chunks_exact(2)
-        .map(|pair| (pair[0].to_owned(), pair[1].to_owned()))
-        .collect()
+    let unpacked = PACKED_EXAMPLES.text().unwrap_or_default();
+    let mut parts = unpacked.split_terminator('\0');
+
+    let mut examples = Vec::new();
+    while let Some(name) = parts.next()
+        && let Some(text) = parts.next()
+    {
+        examples.push((name.to_owned(), text.to_owned()));
+    }
+    examples
 }
 
 /// The text of an example, or what to do instead.
-pub(crate) fn example(name: &Path) -> Result<String, String> {
-    let (name, all) = (name.to_string_lossy(), examples());
-    let near = suggestion(&name, all.iter().map(|(name, _)| name.as_str())).map(str::to_owned);
-    let found = all.into_iter().find(|(own, _)| *own == name);
-    found.map(|(_, text)| text).ok_or_else(|| match near {
-        Some(near) => format!("did you mean the example {near}?"),
-        None => "`joinder get workflows` lists the examples that need no file".to_owned(),
-    })
+// RENAME: find_example
+pub(crate) fn example(path: &Path) -> Result<String, String> {
+    let requested = path.to_string_lossy();
+    let examples = examples();
+    if let Some((_, text)) = examples.iter().find(|(name, _)| *name == requested) {
+        return Ok(text.clone());
+    }
+
+    let names = examples.iter().map(|(name, _)| name.as_str());
+    match suggestion(&requested, names) {
+        Some(name) => Err(format!("did you mean the example {name}?")),
+        None => Err("`joinder get workflows` lists the examples that need no file".to_owned()),
+    }
 }
 
 #[cfg(test)]

@@ -14,34 +14,40 @@ pub struct Limit {
 }
 
 /// The size of one file, after it is unpacked.
+// RENAME: FILE_SIZE_LIMIT
 pub(crate) const FILE_SIZE: Limit = Limit::mebibytes("file size", 10);
 /// The size of a file and its imports, plus the texts that aliases repeat.
-pub(crate) const EXPANDED_SIZE: Limit = Limit::mebibytes("size with aliases and imports", 16);
+pub(crate) const EXPANDED_SIZE_LIMIT: Limit = Limit::mebibytes("size with aliases and imports", 16);
 /// Keys, texts, lists and maps in a file and its imports, with all aliases expanded.
-pub(crate) const VALUES: Limit = Limit::count("values with aliases and imports", 200_000);
+pub(crate) const VALUES_LIMIT: Limit = Limit::count("values with aliases and imports", 200_000);
 /// Lists and maps inside each other.
-pub(crate) const DEPTH: Limit = Limit::count("depth of lists and maps", 64);
+pub(crate) const DEPTH_LIMIT: Limit = Limit::count("depth of lists and maps", 64);
 /// Repeated imports count each time.
-pub(crate) const IMPORTS: Limit = Limit::count("imports", 1_000);
+pub(crate) const IMPORTS_LIMIT: Limit = Limit::count("imports", 1_000);
 /// Imports inside imports.
-pub(crate) const IMPORT_DEPTH: Limit = Limit::count("depth of imports", 16);
+pub(crate) const IMPORT_DEPTH_LIMIT: Limit = Limit::count("depth of imports", 16);
 /// Vars that use vars.
-pub(crate) const VAR_DEPTH: Limit = Limit::count("depth of vars", 100);
+pub(crate) const VAR_DEPTH_LIMIT: Limit = Limit::count("depth of vars", 100);
 /// Combinations of a matrix.
-pub(crate) const CASES: Limit = Limit::count("cases", 10_000);
+pub(crate) const CASES_LIMIT: Limit = Limit::count("cases", 10_000);
 /// Each case has a plan of its own with all tasks.
+// RENAME: PLANNED_TASKS_LIMIT
 pub(crate) const PLANNED_TASKS: Limit = Limit::count("cases times tasks", 30_000);
 /// Each case has a copy of the file's values.
+// RENAME: PLANNED_SIZE_LIMIT
 pub(crate) const PLANNED_SIZE: Limit = Limit::mebibytes("cases times size", 64);
 /// The result of one template. A script has a few thousand bytes.
-pub(crate) const ONE_TEMPLATE_OUTPUT: Limit = Limit::mebibytes("output of a template", 1);
+pub(crate) const TEMPLATE_OUTPUT_LIMIT: Limit = Limit::mebibytes("output of a template", 1);
 /// Parentheses, and branches of one `if`: the engine recurses for each, and could overflow its stack.
-pub(crate) const TEMPLATE_DEPTH: Limit = Limit::count("depth of a template", 100);
+pub(crate) const TEMPLATE_DEPTH_LIMIT: Limit = Limit::count("depth of a template", 100);
 /// The results of all templates in all cases of a file.
-pub(crate) const TEMPLATE_OUTPUT: Limit = Limit::mebibytes("output of all templates", 32);
+pub(crate) const TOTAL_TEMPLATE_OUTPUT_LIMIT: Limit =
+    Limit::mebibytes("output of all templates", 32);
 /// `--repeat`.
+// RENAME: ROUNDS_LIMIT
 pub(crate) const ROUNDS: Limit = Limit::count("rounds", 10_000);
 /// The order of a run is made before its first case.
+// RENAME: SCHEDULED_CASES_LIMIT
 pub const SCHEDULED_CASES: Limit = Limit::count("cases times rounds", 1_000_000);
 
 /// After this many mistakes, the rest of a file is not checked.
@@ -65,7 +71,7 @@ impl Limit {
     }
 
     /// As in `16 MiB` or `1000`.
-    fn amount(self) -> String {
+    fn format_max(self) -> String {
         if self.counts_bytes {
             format!("{} MiB", self.max >> 20)
         } else {
@@ -73,21 +79,21 @@ impl Limit {
         }
     }
 
-    /// The message for input that is above it.
+    // RENAME: exceeded_message
     pub fn exceeded(self) -> String {
         format!(
             "this exceeds the limit {:?} of {}",
             self.name,
-            self.amount()
+            self.format_max()
         )
     }
 
     /// Accepts a value up to the maximum.
-    pub(crate) fn check(self, value: usize, place: Place) -> Result<(), Problem> {
+    pub(crate) fn check(self, value: usize, position: Place) -> Result<(), Problem> {
         if value <= self.max {
             Ok(())
         } else {
-            Err(Problem::at(place, self.exceeded()))
+            Err(Problem::at(position, self.exceeded()))
         }
     }
 }
@@ -101,18 +107,28 @@ mod tests {
         let page = include_str!("../../docs/reference/limits.md").replace(',', "");
         let of_files = [
             FILE_SIZE,
-            EXPANDED_SIZE,
-            VALUES,
-            DEPTH,
-            IMPORTS,
-            IMPORT_DEPTH,
-            VAR_DEPTH,
+            EXPANDED_SIZE_LIMIT,
+            VALUES_LIMIT,
+            DEPTH_LIMIT,
+            IMPORTS_LIMIT,
+            IMPORT_DEPTH_LIMIT,
+            VAR_DEPTH_LIMIT,
         ];
-        let of_templates = [ONE_TEMPLATE_OUTPUT, TEMPLATE_DEPTH, TEMPLATE_OUTPUT];
-        let of_runs = [CASES, PLANNED_TASKS, PLANNED_SIZE, ROUNDS, SCHEDULED_CASES];
+        let of_templates = [
+            TEMPLATE_OUTPUT_LIMIT,
+            TEMPLATE_DEPTH_LIMIT,
+            TOTAL_TEMPLATE_OUTPUT_LIMIT,
+        ];
+        let of_runs = [
+            CASES_LIMIT,
+            PLANNED_TASKS,
+            PLANNED_SIZE,
+            ROUNDS,
+            SCHEDULED_CASES,
+        ];
         for limit in [&of_files[..], &of_templates, &of_runs].concat() {
             assert!(
-                page.contains(&format!("| {} | {} |", limit.name, limit.amount())),
+                page.contains(&format!("| {} | {} |", limit.name, limit.format_max())),
                 "{}",
                 limit.name
             );

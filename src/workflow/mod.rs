@@ -1,6 +1,6 @@
 //! Workflow files: from text to a tree with positions; imports, matrix and templates; and the types of the values.
 //!
-//! `file` reads one file; `expand` turns it into one tree per case. The meaning of the tasks is in `runner/plan`.
+//! `file` reads one file; `expand` turns it into one tree per case. The meaning of the tasks is in `plan`.
 
 mod examples;
 pub(crate) mod expand;

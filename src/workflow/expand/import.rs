@@ -5,18 +5,39 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::vars::{self, Raw};
+use super::vars::{Raw, collect_scalars};
 use crate::workflow::file::{Dialect, Node, Problem, Sources, Value, decode};
 use crate::workflow::{Named, Scalar};
 
 /// A file with all imports resolved.
+// RENAME: FlattenedFile
 pub(crate) struct Complete {
-    /// The tree; `tasks` includes those of the imported files.
+    /// `tasks` includes those of the imported files.
     pub(crate) root: Node,
     pub(crate) vars: BTreeMap<String, Raw>,
     pub(crate) env: BTreeMap<String, Raw>,
     /// False if something is missing that later checks would report as an error of its own.
+    // RENAME: is_complete
     pub(crate) whole: bool,
+}
+
+impl Complete {
+    /// Adds the vars and environment of an imported file. The importing file wins, and of two imports the first.
+    fn add_defaults(&mut self, imported: Self) {
+        for (name, value) in imported.vars {
+            self.vars.entry(name).or_insert(value);
+        }
+        for (name, value) in imported.env {
+            self.env.entry(name).or_insert(value);
+        }
+    }
+
+    fn tasks_mut(&mut self) -> Option<&mut Vec<Node>> {
+        match &mut self.root.get_mut("tasks")?.value {
+            Value::List(tasks) => Some(tasks),
+            _ => None,
+        }
+    }
 }
 
 /// The keys allowed in an import.
@@ -29,140 +50,162 @@ struct ImportTask {
     description: Option<String>,
 }
 
-/// Resolves all imports of a file. `above`: the files that import it.
+/// Resolves all imports of a file. `import_chain`: the files that import it.
+// RENAME: resolve_imports
 pub(crate) fn load(
     path: &Path,
     root: Node,
-    above: &mut Vec<PathBuf>,
+    import_chain: &mut Vec<PathBuf>,
     sources: &mut Sources,
     problems: &mut Vec<Problem>,
 ) -> Option<Complete> {
-    // Checked first: a file of another version would cause errors everywhere.
-    if let Some(problem) = other_version(&root, path) {
-        problems.push(problem);
-        return None;
+    Importer {
+        import_chain,
+        sources,
+        problems,
     }
-    let fits = above.is_empty() || fits_into_another(&root, problems);
-    let mut whole = Complete {
-        vars: vars::scalars(root.get("vars")),
-        env: vars::scalars(root.get("env")),
-        whole: fits,
-        root,
-    };
-    above.push(path.canonicalize().unwrap_or_else(|_| path.to_owned()));
-    import_tasks(&mut whole, path, above, sources, problems);
-    above.pop();
-    Some(whole)
+    .flatten(path, root)
 }
 
-/// Checks that an imported file only has tasks, and vars and environment for them. The tasks are checked with the case.
-fn fits_into_another(root: &Node, problems: &mut Vec<Problem>) -> bool {
-    let before = problems.len();
-    for key in ["version", "tasks"]
-        .into_iter()
-        .filter(|key| root.get(key).is_none())
-    {
-        problems.push(Problem::at(
-            root.place,
-            format!("the key `{key}` is missing"),
-        ));
+struct Importer<'a> {
+    /// The files whose imports are being resolved; each imports the next.
+    import_chain: &'a mut Vec<PathBuf>,
+    sources: &'a mut Sources,
+    problems: &'a mut Vec<Problem>,
+}
+
+impl Importer<'_> {
+    fn flatten(&mut self, path: &Path, root: Node) -> Option<Complete> {
+        // checked first: a file of another version would cause errors everywhere
+        if let Err(problem) = check_version(&root, path) {
+            self.problems.push(problem);
+            return None;
+        }
+
+        let is_imported = !self.import_chain.is_empty();
+        let is_valid = !is_imported || check_imported_file(&root, self.problems);
+        let mut file = Complete {
+            vars: collect_scalars(root.get("vars")),
+            env: collect_scalars(root.get("env")),
+            whole: is_valid,
+            root,
+        };
+
+        self.import_chain
+            .push(path.canonicalize().unwrap_or_else(|_| path.to_owned()));
+        self.replace_imports(&mut file, path);
+        self.import_chain.pop();
+        Some(file)
     }
+
+    /// Replaces each task that is an import with the tasks of the file that it names.
+    fn replace_imports(&mut self, file: &mut Complete, path: &Path) {
+        let Some(tasks) = file.tasks_mut().map(std::mem::take) else {
+            return;
+        };
+
+        let mut flat_tasks = Vec::new();
+        for task in tasks {
+            let Some(target) = task.get("import") else {
+                flat_tasks.push(task);
+                continue;
+            };
+
+            file.whole &= decode::<ImportTask>(&task, self.problems).whole;
+            let Some(mut imported) = self.import(target, path) else {
+                file.whole = false;
+                continue;
+            };
+
+            file.whole &= imported.whole;
+            if let Some(imported_tasks) = imported.tasks_mut() {
+                flat_tasks.append(imported_tasks);
+            }
+            file.add_defaults(imported);
+        }
+
+        if let Some(tasks) = file.tasks_mut() {
+            *tasks = flat_tasks;
+        }
+    }
+
+    /// Reads the file that `target`, the value of a key `import`, names.
+    fn import(&mut self, target: &Node, importing_file: &Path) -> Option<Complete> {
+        // a value of the wrong type is reported already, and so is a missing one
+        let name = target.as_scalar()?;
+        if name.text.is_empty() {
+            if !name.is_null() {
+                self.problems
+                    .push(Problem::at(target.place, "the import names no file"));
+            }
+            return None;
+        }
+
+        let (path, root) = self.sources.import(
+            &name.text,
+            target.place,
+            importing_file,
+            self.import_chain,
+            Dialect::Yaml12,
+            self.problems,
+        )?;
+        self.flatten(&path, root)
+    }
+}
+
+/// Returns whether an imported file only has tasks, and vars and environment for them. The tasks are checked with the case.
+fn check_imported_file(root: &Node, problems: &mut Vec<Problem>) -> bool {
+    let earlier_problems = problems.len();
+
+    for key in ["version", "tasks"] {
+        if root.get(key).is_none() {
+            problems.push(Problem::at(
+                root.place,
+                format!("the key `{key}` is missing"),
+            ));
+        }
+    }
+
     for entry in root.entries() {
         match entry.key.as_str() {
             "version" | "summary" | "tasks" => {}
-            "vars" | "env" => drop(decode::<Named<Scalar>>(&entry.node, problems)),
+            "vars" | "env" => {
+                decode::<Named<Scalar>>(&entry.node, problems);
+            }
             key => {
-                let problem =
-                    Problem::at(entry.at, format!("an imported file cannot have `{key}`"));
-                problems.push(problem.help("it has version, summary, vars, env and tasks; move the rest to the file that imports it"));
+                let message = format!("an imported file cannot have `{key}`");
+                let help = "it has version, summary, vars, env and tasks; \
+                            move the rest to the file that imports it";
+                problems.push(Problem::at(entry.at, message).help(help));
             }
         }
     }
-    problems.len() == before
+
+    problems.len() == earlier_problems
 }
 
-fn other_version(root: &Node, path: &Path) -> Option<Problem> {
-    let node = root.get("version")?;
-    let Value::Scalar(text) = &node.value else {
-        return None;
+/// Refuses numbers other than 2. A version that is missing or not a number is reported when the types are read.
+fn check_version(root: &Node, path: &Path) -> Result<(), Problem> {
+    let Some(node) = root.get("version") else {
+        return Ok(());
     };
-    match text.text.as_str() {
+    let Some(version) = node.as_scalar() else {
+        return Ok(());
+    };
+
+    let path = path.display();
+    match version.text.as_str() {
         "1" => {
-            let what = format!(
-                "{} is a workflow of version 1 (kinder's), which a file of version 2 cannot import",
-                path.display()
+            let message = format!(
+                "{path} is a workflow of version 1 (kinder's), which a file of version 2 cannot import"
             );
-            Some(
-                Problem::at(node.place, what)
-                    .help(format!("run it on its own: joinder run {}", path.display())),
-            )
+            Err(Problem::at(node.place, message)
+                .help(format!("run it on its own: joinder run {path}")))
         }
-        "2" => None,
-        other if other.parse::<u32>().is_ok() => Some(
-            Problem::at(
-                node.place,
-                format!("version {other} of the workflow language is not supported"),
-            )
-            .help("write `version: 2`"),
-        ),
-        _ => None,
+        other if other != "2" && other.parse::<u32>().is_ok() => {
+            let message = format!("version {other} of the workflow language is not supported");
+            Err(Problem::at(node.place, message).help("write `version: 2`"))
+        }
+        _ => Ok(()),
     }
-}
-
-fn import_tasks(
-    whole: &mut Complete,
-    path: &Path,
-    above: &mut Vec<PathBuf>,
-    sources: &mut Sources,
-    problems: &mut Vec<Problem>,
-) {
-    let Some(Node {
-        value: Value::List(items),
-        ..
-    }) = whole.root.get_mut("tasks")
-    else {
-        return;
-    };
-    let mut flat = Vec::new();
-    for task in std::mem::take(items) {
-        let Some(named) = task.get("import") else {
-            flat.push(task);
-            continue;
-        };
-        whole.whole &= decode::<ImportTask>(&task, problems).whole;
-        let read = match &named.value {
-            Value::Scalar(text) if !text.text.is_empty() => sources.import(
-                &text.text,
-                named.place,
-                path,
-                above,
-                Dialect::Yaml12,
-                problems,
-            ),
-            Value::Scalar(text) if !text.is_null() => {
-                problems.push(Problem::at(named.place, "the import names no file"));
-                None
-            }
-            // a value of the wrong type, which is reported already
-            _ => None,
-        };
-        let imported = read.and_then(|(path, root)| load(&path, root, above, sources, problems));
-        let Some(imported) = imported else {
-            whole.whole = false;
-            continue;
-        };
-        whole.whole &= imported.whole;
-        if let Some(Value::List(tasks)) = imported.root.get("tasks").map(|node| node.value.clone())
-        {
-            flat.extend(tasks);
-        }
-        // the importing file wins, and of two imports the first
-        for (name, raw) in imported.vars {
-            whole.vars.entry(name).or_insert(raw);
-        }
-        for (name, raw) in imported.env {
-            whole.env.entry(name).or_insert(raw);
-        }
-    }
-    *items = flat;
 }

@@ -5,31 +5,32 @@ use std::sync::{Arc, Mutex};
 
 use crate::sys::lock;
 
-type Look = fn(&str) -> Result<String, String>;
+type Lookup = fn(&str) -> Result<String, String>;
 
 /// Looks up each label only once: a label that moves must not give two versions in one run. Clones share the results.
 #[derive(Clone, Debug)]
+// RENAME: ReleaseLabels
 pub struct Labels {
-    look: Look,
-    known: Arc<Mutex<BTreeMap<String, Result<String, String>>>>,
+    lookup: Lookup,
+    cache: Arc<Mutex<BTreeMap<String, Result<String, String>>>>,
 }
 
 impl Labels {
-    /// `look` finds the version of a release label: `v1.36.3` for `release/stable-1.36`.
-    pub fn new(look: Look) -> Self {
+    /// `lookup` finds the version of a release label: `v1.36.3` for `release/stable-1.36`.
+    pub fn new(lookup: Lookup) -> Self {
         Self {
-            look,
-            known: Arc::default(),
+            lookup,
+            cache: Arc::default(),
         }
     }
 
     /// The version of a label.
     pub(super) fn resolve(&self, label: &str) -> Result<String, String> {
         // Locked during the lookup, so that no label is looked up twice.
-        let mut known = lock(&self.known);
-        known
+        let mut cache = lock(&self.cache);
+        cache
             .entry(label.to_owned())
-            .or_insert_with(|| (self.look)(label))
+            .or_insert_with(|| (self.lookup)(label))
             .clone()
     }
 }

@@ -5,8 +5,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::Raw;
-use crate::workflow::file::{Entry, Node, Problem, Text, Value, decode};
-use crate::workflow::limits::CASES;
+use crate::workflow::file::{Entry, Node, Problem, Value, decode};
+use crate::workflow::limits::CASES_LIMIT;
 use crate::workflow::{Named, Scalar};
 
 /// What may stand between two pairs of a [`Choice`].
@@ -16,50 +16,54 @@ const SEPARATORS: [char; 2] = [',', ' '];
 ///
 /// A value may itself contain separators, so the text can only be split by someone who knows the values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+// RENAME: CaseFilter
 pub struct Choice(String);
 
 impl Choice {
     /// The choice of exactly these values.
+    // RENAME: from_pairs
     pub fn of(pairs: &[(String, String)]) -> Self {
-        Self(
-            pairs
-                .iter()
-                .map(|(axis, value)| format!("{axis}={value}"))
-                .collect::<Vec<_>>()
-                .join(" "),
-        )
+        let parts: Vec<String> = pairs
+            .iter()
+            .map(|(axis, value)| format!("{axis}={value}"))
+            .collect();
+        Self(parts.join(" "))
     }
 
     /// Whether a case has all these values.
+    // RENAME: matches
     pub fn holds(&self, case: &[(String, String)]) -> bool {
-        let known: Vec<(&str, &str)> = case
+        let case: Vec<(&str, &str)> = case
             .iter()
             .map(|(axis, value)| (axis.as_str(), value.as_str()))
             .collect();
-        self.pairs(&known).iter().all(|pair| known.contains(pair))
+        self.pairs(&case).iter().all(|pair| case.contains(pair))
     }
 
     /// Splits it into axes and values. A value is the longest known one of its axis, or else ends at the next separator.
+    // RENAME: split_pairs
     pub fn pairs(&self, known: &[(&str, &str)]) -> Vec<(&str, &str)> {
         let mut pairs = Vec::new();
         let mut rest = self.0.trim_start_matches(SEPARATORS);
 
         while !rest.is_empty() {
-            let (axis, values) = rest.split_once('=').unwrap_or((rest, ""));
-            let fitting = known.iter().filter(|(known_axis, value)| {
-                *known_axis == axis && begins_with_value(values, value)
-            });
-            let length = fitting
-                .map(|(_, value)| value.len())
-                .max()
-                .or_else(|| values.find(SEPARATORS))
-                .unwrap_or(values.len());
-
-            pairs.push((axis, &values[..length]));
-            rest = values[length..].trim_start_matches(SEPARATORS);
+            let (axis, after_axis) = rest.split_once('=').unwrap_or((rest, ""));
+            let (value, after_value) = after_axis.split_at(value_length(after_axis, axis, known));
+            pairs.push((axis, value));
+            rest = after_value.trim_start_matches(SEPARATORS);
         }
         pairs
     }
+}
+
+/// The length of the value of `axis` that `text` begins with.
+fn value_length(text: &str, axis: &str, known: &[(&str, &str)]) -> usize {
+    let longest_known = known
+        .iter()
+        .filter(|(known_axis, value)| *known_axis == axis && begins_with_value(text, value))
+        .map(|(_, value)| value.len())
+        .max();
+    longest_known.unwrap_or_else(|| text.find(SEPARATORS).unwrap_or(text.len()))
 }
 
 fn begins_with_value(text: &str, value: &str) -> bool {
@@ -96,97 +100,115 @@ pub(crate) struct Axis {
 }
 
 /// The axes of a matrix, except those set by `--var`.
+// RENAME: read_axes
 pub(crate) fn axes(
     matrix: Option<&Node>,
-    set: &BTreeMap<String, Raw>,
+    overrides: &BTreeMap<String, Raw>,
     problems: &mut Vec<Problem>,
 ) -> Vec<Axis> {
     let Some(matrix) = matrix else {
         return Vec::new();
     };
+
+    // only to report values of the wrong type
     decode::<Named<Vec<Scalar>>>(matrix, problems);
+
     matrix
         .entries()
         .iter()
-        .filter(|entry| !set.contains_key(&entry.key))
-        .filter_map(|entry| axis(entry, problems))
+        .filter(|entry| !overrides.contains_key(&entry.key))
+        .filter_map(|entry| read_axis(entry, problems))
         .collect()
 }
 
-fn axis(entry: &Entry, problems: &mut Vec<Problem>) -> Option<Axis> {
+fn read_axis(entry: &Entry, problems: &mut Vec<Problem>) -> Option<Axis> {
+    let name = &entry.key;
     // a value that is not a list is reported already
     let Value::List(items) = &entry.node.value else {
         return None;
     };
     if items.is_empty() {
-        problems.push(
-            Problem::at(entry.at, format!("the axis `{}` has no value", entry.key))
-                .help("name at least one, or leave the axis out"),
-        );
+        let problem = Problem::at(entry.at, format!("the axis `{name}` has no value"));
+        problems.push(problem.help("name at least one, or leave the axis out"));
         return None;
     }
-    let mut values: Vec<Raw> = Vec::new();
-    let mut texts = HashSet::new();
+
+    let mut values = Vec::new();
+    let mut distinct = HashSet::new();
     for item in items {
-        let Value::Scalar(Text { text, .. }) = &item.value else {
-            return None;
-        };
-        if !texts.insert(text) {
-            problems.push(Problem::at(
-                item.place,
-                format!("the axis `{}` has the value {text:?} twice", entry.key),
-            ));
+        let text = &item.as_scalar()?.text;
+        if !distinct.insert(text) {
+            let message = format!("the axis `{name}` has the value {text:?} twice");
+            problems.push(Problem::at(item.place, message));
         }
         values.push(Raw {
             text: text.clone(),
             place: Some(item.place),
         });
     }
+
     Some(Axis {
-        name: entry.key.clone(),
+        name: name.clone(),
         values,
     })
 }
 
+/// One value of each axis, with the axis' name.
+type Combination = Vec<(String, Raw)>;
+
 /// All combinations, the last axis changing fastest; one empty combination without any axis.
+// RENAME: combine_axes
 pub(crate) fn combinations(
     axes: &[Axis],
     matrix: Option<&Node>,
     problems: &mut Vec<Problem>,
-) -> Vec<Vec<(String, Raw)>> {
-    let count = axes
-        .iter()
-        .try_fold(1usize, |count, axis| count.checked_mul(axis.values.len()));
-    if count.is_none_or(|count| count > CASES.max) {
-        let shown = count.map_or_else(
-            || "more cases than can be counted".to_owned(),
-            |count| format!("{count} cases"),
-        );
-        let place = matrix.map(|node| node.place);
+) -> Vec<Combination> {
+    if let Some(excess) = describe_too_many_cases(axes) {
         problems.push(Problem {
-            place,
-            what: format!("the matrix has {shown}; {}", CASES.exceeded()),
+            place: matrix.map(|node| node.place),
+            what: format!("the matrix has {excess}; {}", CASES_LIMIT.exceeded()),
             help: None,
         });
         // return one of them, so that the rest of the file is checked too
-        return vec![
-            axes.iter()
-                .filter_map(|axis| Some((axis.name.clone(), axis.values.first()?.clone())))
-                .collect(),
-        ];
+        return vec![first_combination(axes)];
     }
-    axes.iter().fold(vec![Vec::new()], |cases, axis| {
-        let with = |case: &Vec<(String, Raw)>, value: &Raw| {
-            case.iter()
-                .cloned()
-                .chain([(axis.name.clone(), value.clone())])
-                .collect()
-        };
-        cases
-            .iter()
-            .flat_map(|case| axis.values.iter().map(move |value| with(case, value)))
-            .collect()
-    })
+
+    let mut combinations = vec![Combination::new()];
+    for axis in axes {
+        combinations = extend_with_axis(&combinations, axis);
+    }
+    combinations
+}
+
+/// `None` if the number of cases is within the limit.
+fn describe_too_many_cases(axes: &[Axis]) -> Option<String> {
+    let count = axes
+        .iter()
+        .map(|axis| axis.values.len())
+        .try_fold(1, usize::checked_mul);
+    match count {
+        Some(count) if count <= CASES_LIMIT.max => None,
+        Some(count) => Some(format!("{count} cases")),
+        None => Some("more cases than can be counted".to_owned()),
+    }
+}
+
+fn first_combination(axes: &[Axis]) -> Combination {
+    axes.iter()
+        .filter_map(|axis| Some((axis.name.clone(), axis.values.first()?.clone())))
+        .collect()
+}
+
+fn extend_with_axis(combinations: &[Combination], axis: &Axis) -> Vec<Combination> {
+    let mut extended = Vec::new();
+    for combination in combinations {
+        for value in &axis.values {
+            let mut longer = combination.clone();
+            longer.push((axis.name.clone(), value.clone()));
+            extended.push(longer);
+        }
+    }
+    extended
 }
 
 #[cfg(test)]
@@ -199,7 +221,7 @@ mod tests {
             ("order".to_owned(), "serial".to_owned()),
             ("n".to_owned(), "3".to_owned()),
         ];
-        for (text, wanted) in [
+        for (text, expected) in [
             ("order=serial", true),
             ("order=serial,n=5", false),
             ("order=serial n=3", true),
@@ -207,7 +229,7 @@ mod tests {
         ] {
             assert_eq!(
                 text.parse::<Choice>().expect("a choice").holds(&case),
-                wanted,
+                expected,
                 "{text}"
             );
         }

@@ -1,74 +1,100 @@
 //! The tree of one case, with all templates evaluated.
 
-use super::{Complete, Values, template};
-use crate::workflow::file::{Node, Problem, Sources, Style, Text, Value};
+use super::references::contains_template;
+use super::{Complete, Values, write_out};
+use crate::workflow::file::{Node, Place, Problem, Sources, Style, Text, Value};
 
 /// Kept in `cmd` tasks for the folder of the case's artifacts, which only exists when they run.
+// RENAME: ARTIFACTS_PLACEHOLDER
 pub(crate) const ARTIFACTS: &str = "{{ .env.ARTIFACTS }}";
 
+/// The keys of a file below which templates are evaluated for each case.
+const KEYS_WITH_TEMPLATES: [&str; 6] = [
+    "summary",
+    "cluster",
+    "load",
+    "knownBad",
+    "invariants",
+    "tasks",
+];
+/// The keys of a task that starts a process.
+const PROCESS_KEYS: [&str; 3] = ["cmd", "args", "dir"];
+
 /// Evaluates a file's tree with the values of one case.
+// RENAME: render_case
 pub(crate) fn written_out(
-    whole: &Complete,
+    file: &Complete,
     values: &Values,
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> Node {
-    let mut root = whole.root.clone();
-    let mut of_process = values.clone();
-    if !whole.env.contains_key("ARTIFACTS") {
-        of_process.env.insert("ARTIFACTS".into(), ARTIFACTS.into());
+    let mut process_values = values.clone();
+    if !file.env.contains_key("ARTIFACTS") {
+        process_values
+            .env
+            .insert("ARTIFACTS".into(), ARTIFACTS.into());
     }
-    for key in [
-        "summary",
-        "cluster",
-        "load",
-        "knownBad",
-        "invariants",
-        "tasks",
-    ] {
+
+    let mut renderer = TreeRenderer {
+        process_values: &process_values,
+        sources,
+        problems,
+    };
+    let mut root = file.root.clone();
+    for key in KEYS_WITH_TEMPLATES {
         if let Some(node) = root.get_mut(key) {
-            write_out(node, values, &of_process, sources, problems);
+            renderer.render_node(node, values);
         }
     }
     root
 }
 
-/// Evaluates all templates in a tree. The reader decides the type of the result: `"{{ .vars.n }}"` can be a number.
-/// `of_process`: the values for tasks that start a process, since only they can use the folder for artifacts.
-fn write_out(
-    node: &mut Node,
-    values: &Values,
-    of_process: &Values,
-    sources: &Sources,
-    problems: &mut Vec<Problem>,
-) {
-    let place = node.place;
-    match &mut node.value {
-        Value::Scalar(Text { text, style }) => {
-            if template::is_one(text) {
-                match template::expand(text, place, values, sources) {
-                    Ok(written) => (*text, *style) = (written, Style::Written),
-                    Err(all) => {
-                        *style = Style::Broken;
-                        problems.extend(all);
-                    }
+struct TreeRenderer<'a> {
+    /// The values for tasks that start a process, since only they can use the folder for artifacts.
+    process_values: &'a Values,
+    sources: &'a Sources,
+    problems: &'a mut Vec<Problem>,
+}
+
+impl TreeRenderer<'_> {
+    fn render_node(&mut self, node: &mut Node, values: &Values) {
+        match &mut node.value {
+            Value::Scalar(scalar) => self.render_scalar(scalar, node.place, values),
+            Value::List(items) => {
+                for item in items {
+                    self.render_node(item, values);
+                }
+            }
+            Value::Map(entries) => {
+                let starts_process = entries.iter().any(|entry| entry.key == "cmd");
+                for entry in entries {
+                    let is_for_process =
+                        starts_process && PROCESS_KEYS.contains(&entry.key.as_str());
+                    let values = if is_for_process {
+                        self.process_values
+                    } else {
+                        values
+                    };
+                    self.render_node(&mut entry.node, values);
                 }
             }
         }
-        Value::List(items) => items
-            .iter_mut()
-            .for_each(|item| write_out(item, values, of_process, sources, problems)),
-        Value::Map(entries) => {
-            let is_process = entries.iter().any(|entry| entry.key == "cmd");
-            for entry in entries {
-                let is_own = is_process && ["cmd", "args", "dir"].contains(&entry.key.as_str());
-                write_out(
-                    &mut entry.node,
-                    if is_own { of_process } else { values },
-                    of_process,
-                    sources,
-                    problems,
-                );
+    }
+
+    /// The reader decides the type of the result: `"{{ .vars.n }}"` can be a number.
+    fn render_scalar(&mut self, scalar: &mut Text, position: Place, values: &Values) {
+        if !contains_template(&scalar.text) {
+            return;
+        }
+
+        match write_out(&scalar.text, position, values, self.sources) {
+            Ok(output) => {
+                scalar.text = output;
+                scalar.style = Style::Rendered;
+            }
+            Err(problems) => {
+                scalar.style = Style::FailedTemplate;
+                self.problems.extend(problems);
             }
         }
     }

@@ -7,419 +7,251 @@ use std::collections::{BTreeMap, HashMap};
 
 use gtmpl_ng::{Context, FuncError, Function, Limits, Template, Value};
 
-use super::labels::Labels;
-use crate::workflow::file::{Place, Problem, Sources, suggestion};
-use crate::workflow::limits::{ONE_TEMPLATE_OUTPUT, TEMPLATE_DEPTH};
+use super::references::{
+    Action, Namespace, Reference, contains_template, find_references, may_use_any_name,
+};
+use super::unknown_name::TemplateSource;
+use super::{Labels, Unknown, Values};
+use crate::workflow::file::{Place, Problem, Sources};
+use crate::workflow::limits::{TEMPLATE_DEPTH_LIMIT, TEMPLATE_OUTPUT_LIMIT};
 
 /// The engine's output for a missing value.
 const NO_VALUE: &str = "<no value>";
-
-/// Marks the engine's error for an unknown name that is used.
-const UNKNOWN: &str = "joinder:unknown-name";
-
-/// The values that templates can use.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Values {
-    pub(crate) vars: BTreeMap<String, String>,
-    pub(crate) env: BTreeMap<String, String>,
-    /// Looks up versions for `resolve`.
-    pub(crate) labels: Labels,
-    /// When an unknown name is an error.
-    pub(crate) unknown: Unknown,
-}
-
-/// When an unknown name is an error.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Unknown {
-    /// Anywhere in the text.
-    #[default]
-    Everywhere,
-    /// Only if it is evaluated, like Go's `missingkey=error`: it may appear in a branch that is not taken.
-    WhereAsked,
-}
+/// Marks the engine's error for an unknown name that is used: errors only pass through it as texts.
+const UNKNOWN_NAME_MARKER: &str = "joinder:unknown-name";
 
 thread_local! {
     // The engine only accepts plain functions, which cannot capture values.
     static LABELS: RefCell<Labels> = RefCell::default();
 }
 
+/// Evaluates a text.
+///
+/// # Errors
+/// Unknown names, each with its own position if it can be found, and the engine's errors.
+// RENAME: render_template
+pub(crate) fn write_out(
+    text: &str,
+    position: Place,
+    values: &Values,
+    sources: &Sources,
+) -> Result<String, Vec<Problem>> {
+    // once all templates together are above their limit, no more are evaluated
+    sources
+        .add_template_output(0, position)
+        .map_err(|problem| vec![problem])?;
+
+    let source = TemplateSource {
+        text,
+        position,
+        sources,
+    };
+    let references = find_references(text);
+    if values.unknown == Unknown::Everywhere {
+        let problems = source.find_unknown_names(&references, values);
+        if !problems.is_empty() {
+            return Err(problems);
+        }
+    }
+
+    let template = parse_template(text, position).map_err(|problem| vec![problem])?;
+    let context = Context::from(build_context(text, &references, values));
+    LABELS.set(values.labels.clone());
+    let result = template.render(&context).map_err(|error| error.to_string());
+    LABELS.take();
+
+    match result {
+        Ok(output) => {
+            check_output(&output, source).map_err(|problem| vec![problem])?;
+            Ok(output)
+        }
+        Err(message) if message.contains(UNKNOWN_NAME_MARKER) => {
+            Err(source.find_unknown_names(&references, values))
+        }
+        Err(message) => Err(vec![evaluation_problem(position, &message)]),
+    }
+}
+
+fn parse_template(text: &str, position: Place) -> Result<Template, Problem> {
+    if is_too_deep(text) {
+        return Err(Problem::at(position, TEMPLATE_DEPTH_LIMIT.exceeded()));
+    }
+
+    let mut template =
+        Template::with_limits(Limits::default().with_output_bytes(TEMPLATE_OUTPUT_LIMIT.max));
+    template.add_func("resolve", resolve_label);
+    template.add_func("index", index_or_empty);
+
+    match template.parse(escape_final_backslashes(text)) {
+        Ok(()) => Ok(template),
+        Err(error) => Err(evaluation_problem(position, &error.to_string())),
+    }
+}
+
+fn check_output(output: &str, source: TemplateSource<'_>) -> Result<(), Problem> {
+    // the engine's output for `{{ .nothing }}`; a run must not continue with it
+    if output.contains(NO_VALUE) && !source.text.contains(NO_VALUE) {
+        return Err(evaluation_problem(
+            source.position,
+            "it uses a value that does not exist; use `.vars.NAME` or `.env.NAME`",
+        ));
+    }
+    source
+        .sources
+        .add_template_output(output.len(), source.position)
+}
+
 /// `resolve "ci/latest"`: the version of a label.
-fn resolve(args: &[Value]) -> Result<Value, FuncError> {
+fn resolve_label(args: &[Value]) -> Result<Value, FuncError> {
     let [Value::String(label)] = args else {
         return Err(FuncError::Generic(
             "resolve takes one argument, the label".into(),
         ));
     };
+
     let labels = LABELS.with_borrow(Clone::clone);
-    labels
-        .resolve(label)
-        .map(Value::String)
-        .map_err(FuncError::Generic)
+    let version = labels.resolve(label).map_err(FuncError::Generic)?;
+    Ok(Value::String(version))
 }
 
 /// Go's `index`: returns an empty text for a missing key in a map of texts.
-fn index(args: &[Value]) -> Result<Value, FuncError> {
-    let found = gtmpl_ng::funcs::index(args)?;
-    Ok(if found == Value::NoValue {
-        Value::String(String::new())
+fn index_or_empty(args: &[Value]) -> Result<Value, FuncError> {
+    match gtmpl_ng::funcs::index(args)? {
+        Value::NoValue => Ok(Value::String(String::new())),
+        value => Ok(value),
+    }
+}
+
+fn fail_as_unknown_name(_: &[Value]) -> Result<Value, FuncError> {
+    Err(FuncError::Generic(UNKNOWN_NAME_MARKER.into()))
+}
+
+/// The value of `.` for a template. Unknown names are functions that fail when called: the engine itself would output nothing for them.
+fn build_context(text: &str, references: &[Reference], values: &Values) -> Value {
+    let needs_all = may_use_any_name(text);
+    let mut vars = copy_values(&values.vars, references, needs_all);
+    let mut env = copy_values(&values.env, references, needs_all);
+    let mut root = HashMap::new();
+
+    for reference in references {
+        let map = match reference.namespace {
+            Some(Namespace::Vars) => &mut vars,
+            Some(Namespace::Env) => &mut env,
+            None => &mut root,
+        };
+        let failing = Value::Function(Function {
+            f: fail_as_unknown_name,
+        });
+        map.entry(reference.name.clone()).or_insert(failing);
+    }
+
+    root.insert("vars".to_owned(), Value::Map(vars));
+    root.insert("env".to_owned(), Value::Map(env));
+    Value::Map(root)
+}
+
+/// All values, or only those that are referred to, which saves copying them for each template.
+fn copy_values(
+    values: &BTreeMap<String, String>,
+    references: &[Reference],
+    needs_all: bool,
+) -> HashMap<String, Value> {
+    let needed: Vec<(&String, &String)> = if needs_all {
+        values.iter().collect()
     } else {
-        found
-    })
-}
-
-/// The value of an unknown name.
-fn unknown_name(_: &[Value]) -> Result<Value, FuncError> {
-    Err(FuncError::Generic(UNKNOWN.into()))
-}
-
-/// A name that a template uses.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Asked {
-    /// `vars`, `env`, or [`OTHER`].
-    pub(super) kind: &'static str,
-    pub(super) name: String,
-    /// The position of its first byte in the text.
-    pub(super) at: usize,
-}
-
-/// The kind of a name that begins with neither `.vars` nor `.env`.
-const OTHER: &str = "";
-
-/// Whether a text contains a template.
-pub(crate) fn is_one(text: &str) -> bool {
-    text.contains("{{")
-}
-
-/// The names `.vars.X` and `.env.X` in all actions, in order, and other names, `.X`, which are invalid. Names in quotes are ignored, and
-/// so are names within `range` and `with`, where the dot has another meaning.
-pub(crate) fn names(text: &str) -> Vec<Asked> {
-    let mut names = Vec::new();
-    let mut rest = 0;
-    // whether each open block changes the meaning of the dot
-    let mut blocks: Vec<bool> = Vec::new();
-    while let Some(open) = text[rest..].find("{{") {
-        let start = rest + open + 2;
-        let (own, end) = action(text, start);
-        names.extend(
-            own.into_iter()
-                .filter(|asked| asked.kind != OTHER || !blocks.contains(&true)),
-        );
-        match text[start..end]
-            .trim_start_matches(['-', ' '])
-            .split([' ', '}', '-'])
-            .next()
-        {
-            Some("range" | "with") => blocks.push(true),
-            Some("if" | "block" | "define") => blocks.push(false),
-            Some("end") => drop(blocks.pop()),
-            _ => {}
-        }
-        rest = end;
-    }
-    names
-}
-
-/// The names in the action that begins at `start`, and its end: the first `}}` outside quotes.
-fn action(text: &str, start: usize) -> (Vec<Asked>, usize) {
-    let mut names = Vec::new();
-    let mut quote = None;
-    let mut escaped = false;
-    let mut before = ' ';
-    for (at, c) in text[start..].char_indices() {
-        let at = start + at;
-        match quote {
-            Some(_) if escaped => escaped = false,
-            Some('"' | '\'') if c == '\\' => escaped = true,
-            Some(open) if c == open => quote = None,
-            None if matches!(c, '"' | '`' | '\'') => quote = Some(c),
-            None if text[at..].starts_with("}}") => return (names, at),
-            None if c == '.' && !(before.is_alphanumeric() || before == '_' || before == ')') => {
-                let word = |text: &str| {
-                    text.chars()
-                        .take_while(|c| c.is_alphanumeric() || *c == '_')
-                        .collect::<String>()
-                };
-                let root = word(&text[at + 1..]);
-                match (root.as_str(), text[at + 1 + root.len()..].strip_prefix('.')) {
-                    ("vars", Some(name)) => names.push(Asked {
-                        kind: "vars",
-                        name: word(name),
-                        at,
-                    }),
-                    ("env", Some(name)) => names.push(Asked {
-                        kind: "env",
-                        name: word(name),
-                        at,
-                    }),
-                    // `.` alone is all values, and `.vars` can be used in `range`
-                    ("vars" | "env" | "", _) => {}
-                    _ => names.push(Asked {
-                        kind: OTHER,
-                        name: root,
-                        at,
-                    }),
-                }
-            }
-            _ => {}
-        }
-        before = c;
-    }
-    (names, text.len())
-}
-
-/// Evaluates a text.
-///
-/// # Errors
-/// Unknown names, each with its own position if it can be found, and the engine's errors.
-pub(crate) fn expand(
-    text: &str,
-    place: Place,
-    values: &Values,
-    sources: &Sources,
-) -> Result<String, Vec<Problem>> {
-    sources
-        .add_template_output(0, place)
-        .map_err(|problem| vec![problem])?;
-    let asked = names(text);
-    let unknown = || {
-        asked
+        references
             .iter()
-            .filter_map(|name| unknown(name, text, place, values, sources))
-            .collect::<Vec<_>>()
+            .filter_map(|reference| values.get_key_value(&reference.name))
+            .collect()
     };
-    if values.unknown == Unknown::Everywhere {
-        let all = unknown();
-        if !all.is_empty() {
-            return Err(all);
-        }
-    }
-    if is_too_deep(text) {
-        return Err(vec![Problem::at(place, TEMPLATE_DEPTH.exceeded())]);
-    }
-    let mut template =
-        Template::with_limits(Limits::default().with_output_bytes(ONE_TEMPLATE_OUTPUT.max));
-    template.add_func("resolve", resolve);
-    template.add_func("index", index);
-    let wrong = |why: String| {
-        vec![Problem::at(
-            place,
-            format!("this template cannot be evaluated: {}", teach(&why)),
-        )]
-    };
-    template
-        .parse(without_last_backslashes(text))
-        .map_err(|e| wrong(e.to_string()))?;
-    LABELS.set(values.labels.clone());
-    let written = template.render(&Context::from(whole(
-        values,
-        &asked,
-        may_use_any_name(text),
-    )));
-    LABELS.take();
-    let written = written.map_err(|e| match e.to_string() {
-        why if why.contains(UNKNOWN) => unknown(),
-        why => wrong(why),
-    })?;
-    // The engine's output for `{{ .nothing }}`; a run must not continue with it.
-    if written.contains(NO_VALUE) && !text.contains(NO_VALUE) {
-        return Err(wrong(
-            "it uses a value that does not exist; use `.vars.NAME` or `.env.NAME`".into(),
-        ));
-    }
-    sources
-        .add_template_output(written.len(), place)
-        .map_err(|problem| vec![problem])?;
-    Ok(written)
+    needed
+        .into_iter()
+        .map(|(name, value)| (name.clone(), Value::String(value.clone())))
+        .collect()
 }
 
 /// The engine takes the quote after an escaped backslash for an escaped quote, so `"a\\"` becomes `"a\x5c"`.
-fn without_last_backslashes(text: &str) -> String {
+fn escape_final_backslashes(text: &str) -> String {
     let mut rewritten = String::new();
     let mut rest = text;
-    while let Some(open) = rest.find("{{") {
-        let (_, end) = action(rest, open + 2);
-        rewritten += &rest[..open];
-        rewritten += &rewrite_strings(&rest[open..end]);
+    while let Some(start) = rest.find("{{") {
+        let end = Action::scan(rest, start + "{{".len()).end;
+        rewritten += &rest[..start];
+        rewritten += &escape_final_backslashes_in_action(&rest[start..end]);
         rest = &rest[end..];
     }
     rewritten + rest
 }
 
-fn rewrite_strings(action: &str) -> String {
+fn escape_final_backslashes_in_action(action: &str) -> String {
     let mut rewritten = String::new();
-    let mut quote = None;
+    let mut open_quote = None;
     let mut characters = action.chars().peekable();
 
     while let Some(character) = characters.next() {
         rewritten.push(character);
-        match (quote, character) {
+        match (open_quote, character) {
             (Some('"' | '\''), '\\') => match characters.next() {
-                Some('\\') if quote == Some('"') && characters.peek() == Some(&'"') => {
-                    rewritten += "x5c"
+                Some('\\') if open_quote == Some('"') && characters.peek() == Some(&'"') => {
+                    rewritten += "x5c";
                 }
-                escaped => rewritten.extend(escaped),
+                Some(escaped) => rewritten.push(escaped),
+                None => {}
             },
-            (Some(open), _) if character == open => quote = None,
-            (None, '"' | '`' | '\'') => quote = Some(character),
+            (Some(quote), _) if character == quote => open_quote = None,
+            (None, '"' | '`' | '\'') => open_quote = Some(character),
             _ => {}
         }
     }
     rewritten
 }
 
-/// Whether a template can reach values that it does not name, as with `index .vars "a-b"`, `range .env` or `.`.
-fn may_use_any_name(text: &str) -> bool {
-    text.split("{{").skip(1).any(|action| {
-        let without_names = action.replace(".vars.", "").replace(".env.", "");
-        let has_string = action.contains(['"', '`']);
-        // `}}` in a string does not end the action
-        let code = if has_string {
-            &without_names
-        } else {
-            without_names.split("}}").next().unwrap_or_default()
-        };
-        code.contains(['.', '$'])
-    })
-}
-
-/// The values by name: all, or only those that are asked for, which saves copying them for each template. Unknown names are functions that
-/// fail when called: the engine itself would output nothing for them.
-fn whole(values: &Values, asked: &[Asked], needs_all: bool) -> Value {
-    let asked = asked.iter();
-    let [mut vars, mut env]: [HashMap<String, Value>; 2] =
-        [&values.vars, &values.env].map(|known| {
-            let pairs: Vec<_> = if needs_all {
-                known.iter().collect()
-            } else {
-                asked
-                    .clone()
-                    .filter_map(|asked| known.get_key_value(&asked.name))
-                    .collect()
-            };
-            pairs
-                .into_iter()
-                .map(|(name, value)| (name.clone(), Value::String(value.clone())))
-                .collect()
-        });
-    let mut all = HashMap::new();
-    for name in asked {
-        let of = match name.kind {
-            "vars" => &mut vars,
-            "env" => &mut env,
-            _ => &mut all,
-        };
-        of.entry(name.name.clone())
-            .or_insert(Value::Function(Function { f: unknown_name }));
-    }
-    all.insert("vars".to_owned(), Value::Map(vars));
-    all.insert("env".to_owned(), Value::Map(env));
-    Value::Map(all)
-}
-
 /// Whether the text is nested too deeply for the engine.
 fn is_too_deep(text: &str) -> bool {
-    let (mut open, mut most) = (0_usize, 0);
-    for c in text.chars() {
-        match c {
-            '(' => open += 1,
-            ')' => open = open.saturating_sub(1),
+    contains_template(text)
+        && parenthesis_depth(text).max(count_blocks(text)) > TEMPLATE_DEPTH_LIMIT.max
+}
+
+fn parenthesis_depth(text: &str) -> usize {
+    let mut depth: usize = 0;
+    let mut max_depth = 0;
+    for character in text.chars() {
+        match character {
+            '(' => depth += 1,
+            ')' => depth = depth.saturating_sub(1),
             _ => {}
         }
-        most = most.max(open);
+        max_depth = max_depth.max(depth);
     }
-    let count = |word: &str| text.matches(word).count();
-    let blocks = ["if", "range", "with", "else", "block", "define"]
-        .iter()
-        .map(|word| {
-            count(&format!("{{{{ {word}"))
-                + count(&format!("{{{{{word}"))
-                + count(&format!("{{{{- {word}"))
-        })
-        .sum::<usize>();
-    is_one(text) && (most > TEMPLATE_DEPTH.max || blocks > TEMPLATE_DEPTH.max)
+    max_depth
 }
 
-fn unknown(
-    name: &Asked,
-    text: &str,
-    place: Place,
-    values: &Values,
-    sources: &Sources,
-) -> Option<Problem> {
-    if name.kind == OTHER {
-        let whole = format!(".{}", name.name);
-        let problem = Problem::at(
-            narrow(&whole, name.at, text, place, sources),
-            format!("there is no `{whole}`"),
-        );
-        return Some(problem.help(if values.vars.contains_key(&name.name) {
-            format!("write `.vars.{}`", name.name)
-        } else {
-            "use `.vars.NAME` or `.env.NAME`; put braces that are meant for another program into backquotes: {{ `{{ .items }}` }}".into()
-        }));
-    }
-    let known = if name.kind == "vars" {
-        &values.vars
-    } else {
-        &values.env
-    };
-    if known.contains_key(&name.name) {
-        return None;
-    }
-    let what = if name.kind == "vars" {
-        "var"
-    } else {
-        "environment variable"
-    };
-    let whole = format!(".{}.{}", name.kind, name.name);
-    let problem = Problem::at(
-        narrow(&whole, name.at, text, place, sources),
-        format!("there is no {what} `{}`", name.name),
-    );
-    if text[name.at + whole.len()..].starts_with('-') {
-        return Some(problem.help(
-            "a name ends at `-`: read this var with {{ index .vars \"NAME\" }}, or rename it",
-        ));
-    }
-    Some(match (suggestion(&name.name, known.keys().map(String::as_str)), name.kind) {
-        (Some(meant), _) => problem.help(format!("did you mean `{meant}`?")),
-        (None, "vars") if known.is_empty() => problem.help("the file has no vars: add `vars: {NAME: VALUE}`, or a matrix"),
-        (None, "vars") => problem.help(format!("vars are: {}", known.keys().cloned().collect::<Vec<_>>().join(", "))),
-        (None, _) if name.name == "ARTIFACTS" => {
-            problem.help("only `cmd`, `args` and `dir` can use it: the folder for artifacts is chosen when the run begins")
+/// How many actions open a block or a branch.
+fn count_blocks(text: &str) -> usize {
+    let mut count = 0;
+    for opening in ["{{", "{{ ", "{{- "] {
+        for keyword in ["if", "range", "with", "else", "block", "define"] {
+            count += text.matches(&format!("{opening}{keyword}")).count();
         }
-        (None, _) => problem.help("set it, or give it a value under `env:`"),
-    })
+    }
+    count
 }
 
-/// The position of a part of a text, if the file contains the text literally.
-fn narrow(part: &str, at: usize, text: &str, place: Place, sources: &Sources) -> Place {
-    let (_, file) = sources.get(place.file);
-    let Some(from) = file.get(place.start..) else {
-        return place;
-    };
-    // The nth occurrence in the text is also the nth in the file, unless there are escapes between.
-    let nth = text[..at].matches(part).count();
-    let reach = from.len().min(text.len() * 2 + 200);
-    let reach = (reach..=from.len())
-        .find(|end| from.is_char_boundary(*end))
-        .unwrap_or(from.len());
-    match from[..reach].match_indices(part).nth(nth) {
-        Some((start, _)) => Place {
-            file: place.file,
-            start: place.start + start,
-            end: place.start + start + part.len(),
-        },
-        None => place,
-    }
+fn evaluation_problem(position: Place, engine_error: &str) -> Problem {
+    let explanation = explain_engine_error(engine_error);
+    Problem::at(
+        position,
+        format!("this template cannot be evaluated: {explanation}"),
+    )
 }
 
 /// The engine's error without its own positions, which do not match the file: `template: :1:20:0:unexpected EOF`.
-fn teach(why: &str) -> String {
-    let words = why
+fn explain_engine_error(error: &str) -> String {
+    let message = error
         .trim_start_matches("template:")
         .trim_start_matches(|c: char| c == ':' || c.is_ascii_digit() || c.is_whitespace());
-    match words {
+
+    match message {
         "unexpected EOF" => {
             "it is incomplete: every `{{ if` needs an `{{ end }}`, every `{{` a `}}`".into()
         }
@@ -429,10 +261,10 @@ fn teach(why: &str) -> String {
         "function env not defined" => {
             "`env` is not a function: write `.env.NAME`, with a leading dot".into()
         }
-        other if other.contains(&ONE_TEMPLATE_OUTPUT.max.to_string()) => {
-            ONE_TEMPLATE_OUTPUT.exceeded()
+        _ if message.contains(&TEMPLATE_OUTPUT_LIMIT.max.to_string()) => {
+            TEMPLATE_OUTPUT_LIMIT.exceeded()
         }
-        other => other.to_owned(),
+        _ => message.to_owned(),
     }
 }
 
@@ -440,32 +272,39 @@ fn teach(why: &str) -> String {
 mod tests {
     use super::*;
 
-    fn written(text: &str) -> Result<String, Vec<String>> {
-        let vars = [("a", "1"), ("list", "x"), ("none", "")]
-            .map(|(k, v)| (k.to_owned(), v.to_owned()))
-            .into();
-        let env = [("HOME".to_owned(), "/h".to_owned())].into();
-        let place = Place {
-            file: 0,
-            start: 0,
-            end: 0,
+    fn string_map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+        pairs
+            .iter()
+            .map(|&(name, value)| (name.to_owned(), value.to_owned()))
+            .collect()
+    }
+
+    /// The output, or the messages of the problems.
+    fn render_with(text: &str, values: &Values) -> Result<String, Vec<String>> {
+        write_out(text, Place::start_of_file(0), values, &Sources::default())
+            .map_err(|problems| problems.into_iter().map(|problem| problem.what).collect())
+    }
+
+    fn render(text: &str) -> Result<String, Vec<String>> {
+        let values = Values {
+            vars: string_map(&[("a", "1"), ("list", "x"), ("none", "")]),
+            env: string_map(&[("HOME", "/h")]),
+            ..Values::default()
         };
-        expand(
-            text,
-            place,
-            &Values {
-                vars,
-                env,
-                ..Values::default()
-            },
-            &Sources::default(),
-        )
-        .map_err(|all| all.into_iter().map(|p| p.what).collect())
+        render_with(text, &values)
+    }
+
+    fn look_up_ci_label(label: &str) -> Result<String, String> {
+        if label.starts_with("ci/") {
+            Ok("v1.37.0-alpha.1+abc".to_owned())
+        } else {
+            Err(format!("no label {label}"))
+        }
     }
 
     #[test]
-    fn what_kinders_files_use_is_written_out() {
-        for (text, want) in [
+    fn what_kinders_files_use_is_rendered() {
+        for (text, expected) in [
             ("{{ .vars.a }}", "1"),
             ("x{{.vars.a}}y{{- .env.HOME -}} z", "x1y/hz"),
             ("{{ if .vars.none }}full{{ else }}empty{{ end }}", "empty"),
@@ -477,7 +316,7 @@ mod tests {
             ("{{ printf \"%s-%s\" .vars.a .vars.list }}", "1-x"),
             ("{{ `.vars.nothing }}` }}", ".vars.nothing }}"),
         ] {
-            assert_eq!(written(text), Ok(want.to_owned()), "{text}");
+            assert_eq!(render(text), Ok(expected.to_owned()), "{text}");
         }
     }
 
@@ -489,41 +328,38 @@ mod tests {
             "{{ else if true }}x".repeat(20_000)
         );
         for text in [deep, long] {
-            assert!(written(&text).expect_err("too deep")[0].contains("depth of a template"));
+            assert!(render(&text).expect_err("too deep")[0].contains("depth of a template"));
         }
     }
 
     #[test]
-    fn every_unknown_name_is_named() {
+    fn every_unknown_name_is_reported() {
         assert_eq!(
-            written("{{ .vars.b }} {{ .env.NOPE }} {{ if .vars.c }}{{ end }}"),
+            render("{{ .vars.b }} {{ .env.NOPE }} {{ if .vars.c }}{{ end }}"),
             Err(vec![
                 "there is no var `b`".into(),
                 "there is no environment variable `NOPE`".into(),
                 "there is no var `c`".into()
             ])
         );
-        assert_eq!(written("{{ .a }}"), Err(vec!["there is no `.a`".into()]));
+        assert_eq!(render("{{ .a }}"), Err(vec!["there is no `.a`".into()]));
         assert_eq!(
-            written("{{range .items}}{{.metadata.name}}{{end}}"),
+            render("{{range .items}}{{.metadata.name}}{{end}}"),
             Err(vec!["there is no `.items`".into()])
         );
         assert_eq!(
-            written("{{ `{{range .items}}` }}"),
+            render("{{ `{{range .items}}` }}"),
             Ok("{{range .items}}".into())
         );
         assert!(
-            written("{{ range .vars }}{{ .x }}{{ end }}").is_err(),
+            render("{{ range .vars }}{{ .x }}{{ end }}").is_err(),
             "a text has no fields"
         );
-        assert_eq!(
-            written("{{ with .vars.a }}{{ . }}{{ end }}"),
-            Ok("1".into())
-        );
+        assert_eq!(render("{{ with .vars.a }}{{ . }}{{ end }}"), Ok("1".into()));
         assert!(
-            written("{{ .vars.a").is_err()
-                && written("{{ nosuch }}").is_err()
-                && written("{{ if }}").is_err()
+            render("{{ .vars.a").is_err()
+                && render("{{ nosuch }}").is_err()
+                && render("{{ if }}").is_err()
         );
     }
 
@@ -533,51 +369,40 @@ mod tests {
         #[derive(serde::Deserialize)]
         struct Row {
             template: String,
-            written: Option<String>,
+            #[serde(rename = "written")]
+            output: Option<String>,
         }
-        // A known difference of gtmpl-ng: it compares values of two kinds, which Go refuses.
-        const OTHERWISE: [&str; 1] = ["{{ eq .vars.a 1 }}"];
+        // gtmpl-ng compares values of two kinds, which Go refuses
+        const KNOWN_DIFFERENCES: [&str; 1] = ["{{ eq .vars.a 1 }}"];
+
         let rows: Vec<Row> =
             serde_json::from_str(include_str!("../../../tests/data/kinder/templates.json"))
                 .expect("JSON");
         assert!(rows.len() > 100);
-        let map = |all: &[(&str, &str)]| {
-            all.iter()
-                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
-                .collect()
-        };
         let values = Values {
-            vars: map(&[
+            vars: string_map(&[
                 ("a", "1"),
                 ("b", "two"),
                 ("empty", ""),
                 ("list", "x,y"),
                 ("n", "3"),
             ]),
-            env: map(&[("HOME", "/h"), ("ARTIFACTS", "/art")]),
-            labels: Labels::new(|label| {
-                let known = label
-                    .starts_with("ci/")
-                    .then(|| "v1.37.0-alpha.1+abc".to_owned());
-                known.ok_or_else(|| format!("no label {label}"))
-            }),
+            env: string_map(&[("HOME", "/h"), ("ARTIFACTS", "/art")]),
+            labels: Labels::new(look_up_ci_label),
             unknown: Unknown::WhereAsked,
         };
-        let place = Place {
-            file: 0,
-            start: 0,
-            end: 0,
-        };
-        let differ: Vec<String> = rows
-            .into_iter()
-            .filter(|row| !OTHERWISE.contains(&row.template.as_str()))
-            .filter_map(|row| {
-                let ours = expand(&row.template, place, &values, &Sources::default()).ok();
-                (ours != row.written)
-                    .then(|| format!("{}: {ours:?}, Go: {:?}", row.template, row.written))
-            })
-            .collect();
-        assert_eq!(differ, Vec::<String>::new());
+
+        let mut differences = Vec::new();
+        for row in rows {
+            let output = render_with(&row.template, &values).ok();
+            if output != row.output && !KNOWN_DIFFERENCES.contains(&row.template.as_str()) {
+                differences.push(format!(
+                    "{}: {output:?}, Go: {:?}",
+                    row.template, row.output
+                ));
+            }
+        }
+        assert_eq!(differences, Vec::<String>::new());
     }
 
     proptest::proptest! {
@@ -587,20 +412,19 @@ mod tests {
         fn a_value_is_inserted_as_it_is_and_never_evaluated(text in crate::sys::arbitrary::texts(), tail in "(\\{\\{ \\.vars\\.b \\}\\})?") {
             let value = text + &tail;
             let values = Values { vars: [("a".to_owned(), value.clone())].into(), ..Values::default() };
-            let place = Place { file: 0, start: 0, end: 0 };
-            assert_eq!(expand("<{{ .vars.a }}>", place, &values, &Sources::default()).ok(), Some(format!("<{value}>")));
+            assert_eq!(render_with("<{{ .vars.a }}>", &values).ok(), Some(format!("<{value}>")));
         }
 
         #[test]
         fn an_unknown_name_is_never_an_empty_text(name in "x[a-z_]{0,8}", action in "|if |with |print ") {
             let end = if ["if ", "with "].contains(&action.as_str()) { "{{ end }}" } else { "" };
-            assert!(written(&format!("{{{{ {action}.vars.{name} }}}}{end}")).is_err());
+            assert!(render(&format!("{{{{ {action}.vars.{name} }}}}{end}")).is_err());
         }
     }
 
     #[test]
     fn too_much_output_is_refused_by_the_name_of_the_limit() {
-        let errors = written(&r#"{{ printf "%900000d" 1 }}"#.repeat(2)).expect_err("too long");
-        assert!(errors[0].contains(ONE_TEMPLATE_OUTPUT.name), "{errors:?}");
+        let errors = render(&r#"{{ printf "%900000d" 1 }}"#.repeat(2)).expect_err("too long");
+        assert!(errors[0].contains(TEMPLATE_OUTPUT_LIMIT.name), "{errors:?}");
     }
 }

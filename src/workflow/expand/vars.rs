@@ -1,205 +1,250 @@
 //! Resolves vars and environment: precedence, order of evaluation, and circular references.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
-use super::{Labels, Unknown, Values, template};
+use super::references::{Namespace, contains_template, find_references};
+use super::{Labels, Unknown, Values, write_out};
 use crate::sys::secret;
-use crate::workflow::file::{Node, Place, Problem, Sources, Value};
-use crate::workflow::limits::VAR_DEPTH;
+use crate::workflow::file::{Node, Place, Problem, Sources};
+use crate::workflow::limits::VAR_DEPTH_LIMIT;
 
-/// A var before its template is evaluated.
+/// A text before its template is evaluated.
 #[derive(Clone, Debug, Default)]
+// RENAME: RawText
 pub(crate) struct Raw {
     pub(crate) text: String,
-    /// Its position; `None` for one from the command line, which is used literally.
+    /// `None` for one from the command line, which is used literally.
+    // RENAME: position
     pub(crate) place: Option<Place>,
 }
 
 /// The scalars of a map by name; other values are reported when the types are read.
-pub(super) fn scalars(map: Option<&Node>) -> BTreeMap<String, Raw> {
-    let Some(Value::Map(entries)) = map.map(|node| &node.value) else {
-        return BTreeMap::new();
-    };
-    let scalar = |node: &Node| match &node.value {
-        Value::Scalar(text) => Some(Raw {
-            text: text.text.clone(),
-            place: Some(node.place),
-        }),
-        _ => None,
-    };
-    entries
-        .iter()
-        .filter_map(|entry| Some((entry.key.clone(), scalar(&entry.node)?)))
-        .collect()
+pub(super) fn collect_scalars(map: Option<&Node>) -> BTreeMap<String, Raw> {
+    let mut scalars = BTreeMap::new();
+    for entry in map.map(Node::entries).unwrap_or_default() {
+        if let Some(scalar) = entry.node.as_scalar() {
+            let raw = Raw {
+                text: scalar.text.clone(),
+                place: Some(entry.node.place),
+            };
+            scalars.insert(entry.key.clone(), raw);
+        }
+    }
+    scalars
 }
 
 /// Evaluates all vars and the file's environment, which may refer to each other in any order. The file's environment wins over the
 /// process's, except in a variable that refers to itself, and in vars of version 1, which cannot see the file's environment.
+// RENAME: resolve_values
 pub(crate) fn resolve(
     vars: &BTreeMap<String, Raw>,
-    env: &BTreeMap<String, Raw>,
-    process: &BTreeMap<String, String>,
-    rules: (Labels, Unknown),
+    file_env: &BTreeMap<String, Raw>,
+    process_env: &BTreeMap<String, String>,
+    (labels, unknown_names): (Labels, Unknown),
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> Values {
-    let inherited = process.iter().filter(|(name, _)| !env.contains_key(*name));
-    let env_values = inherited
-        .map(|(name, value)| (name.clone(), value.clone()))
-        .collect();
+    let mut inherited_env = process_env.clone();
+    inherited_env.retain(|name, _| !file_env.contains_key(name));
     let values = Values {
         vars: BTreeMap::new(),
-        env: env_values,
-        labels: rules.0,
-        unknown: rules.1,
+        env: inherited_env,
+        labels,
+        unknown: unknown_names,
     };
+
     let mut resolver = Resolver {
         vars,
-        env,
-        process,
+        file_env,
+        process_env,
         sources,
         values,
-        open: Vec::new(),
+        in_progress: Vec::new(),
         problems,
     };
     for name in vars.keys() {
-        resolver.resolve("vars", name);
+        resolver.resolve(&Variable::new(Namespace::Vars, name));
     }
-    for name in env.keys() {
-        resolver.resolve("env", name);
+    for name in file_env.keys() {
+        resolver.resolve(&Variable::new(Namespace::Env, name));
     }
+    let values = resolver.values;
 
-    for (name, value) in resolver.values.vars.iter().chain(
-        resolver
-            .values
-            .env
-            .iter()
-            .filter(|(name, _)| env.contains_key(*name)),
-    ) {
+    let defined_env = values
+        .env
+        .iter()
+        .filter(|(name, _)| file_env.contains_key(*name));
+    for (name, value) in values.vars.iter().chain(defined_env) {
         secret::remember_variable(name, value);
     }
-    resolver.values
+    values
+}
+
+#[derive(Clone, PartialEq, Eq)]
+struct Variable {
+    namespace: Namespace,
+    name: String,
+}
+
+impl Variable {
+    fn new(namespace: Namespace, name: &str) -> Self {
+        Self {
+            namespace,
+            name: name.to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for Variable {
+    /// As in templates, but vars are shortened to their name.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.namespace {
+            Namespace::Vars => f.write_str(&self.name),
+            Namespace::Env => write!(f, ".env.{}", self.name),
+        }
+    }
 }
 
 struct Resolver<'a> {
     vars: &'a BTreeMap<String, Raw>,
-    env: &'a BTreeMap<String, Raw>,
-    process: &'a BTreeMap<String, String>,
+    file_env: &'a BTreeMap<String, Raw>,
+    process_env: &'a BTreeMap<String, String>,
     sources: &'a Sources,
+    /// What is resolved so far.
     values: Values,
-    /// The values being resolved, by kind and name: each refers to the next.
-    open: Vec<(&'static str, String)>,
+    /// The variables being resolved: each refers to the next.
+    in_progress: Vec<Variable>,
     problems: &'a mut Vec<Problem>,
 }
 
 impl Resolver<'_> {
-    fn raw(&self, kind: &str, name: &str) -> Option<&Raw> {
-        if kind == "vars" {
-            self.vars.get(name)
-        } else {
-            self.env.get(name)
-        }
-    }
-
-    fn values(&mut self, kind: &str) -> &mut BTreeMap<String, String> {
-        if kind == "vars" {
-            &mut self.values.vars
-        } else {
-            &mut self.values.env
-        }
-    }
-
-    fn is_version_1(&self) -> bool {
-        self.values.unknown == Unknown::WhereAsked
-    }
-
-    fn resolve(&mut self, kind: &'static str, name: &str) {
-        let Some(Raw { text, place }) = self.raw(kind, name).cloned() else {
+    /// Gives a variable of the file its value, after all that it refers to. After an error the value is empty, so that the variables
+    /// that refer to it are not reported too.
+    fn resolve(&mut self, variable: &Variable) {
+        let definitions = match variable.namespace {
+            Namespace::Vars => self.vars,
+            Namespace::Env => self.file_env,
+        };
+        let Some(raw) = definitions.get(&variable.name) else {
             return;
         };
-        if self.values(kind).contains_key(name) {
+        if self.is_resolved(variable) {
             return;
         }
-        let Some(place) = place.filter(|_| template::is_one(&text)) else {
-            self.values(kind).insert(name.to_owned(), text);
-            return;
+
+        let position = match raw.place {
+            Some(position) if contains_template(&raw.text) => position,
+            _ => return self.set(variable, raw.text.clone()),
         };
-        if let Some(from) = self
-            .open
+        if let Err(problem) = self.check_chain(variable, position) {
+            self.problems.push(problem);
+            return self.set(variable, String::new());
+        }
+
+        self.in_progress.push(variable.clone());
+        let env_overrides = self.resolve_references(variable, &raw.text);
+        self.in_progress.pop();
+
+        // a circular reference has set it already
+        if !self.is_resolved(variable) {
+            let value = self.render(&raw.text, position, env_overrides);
+            self.set(variable, value);
+        }
+    }
+
+    /// Resolves what a variable's text refers to. Returns the values from the process that hide those of the file for this text.
+    fn resolve_references(&mut self, variable: &Variable, text: &str) -> BTreeMap<String, String> {
+        let mut env_overrides = BTreeMap::new();
+        for reference in find_references(text) {
+            let Some(namespace) = reference.namespace else {
+                continue;
+            };
+            let target = Variable::new(namespace, &reference.name);
+
+            if self.prefers_process_env(variable, &target)
+                && let Some(value) = self.process_env.get(&target.name)
+            {
+                env_overrides.insert(target.name, value.clone());
+            } else {
+                self.resolve(&target);
+            }
+        }
+        env_overrides
+    }
+
+    fn prefers_process_env(&self, variable: &Variable, target: &Variable) -> bool {
+        let is_version_1 = self.values.unknown == Unknown::WhereAsked;
+        match (variable.namespace, target.namespace) {
+            (Namespace::Env, Namespace::Env) => variable == target,
+            (Namespace::Vars, Namespace::Env) => is_version_1,
+            (_, Namespace::Vars) => false,
+        }
+    }
+
+    /// Checks that the chain of references that leads to a variable is neither a circle nor too long.
+    fn check_chain(&self, variable: &Variable, position: Place) -> Result<(), Problem> {
+        let Some(start) = self.in_progress.iter().position(|other| other == variable) else {
+            return VAR_DEPTH_LIMIT.check(self.in_progress.len() + 1, position);
+        };
+
+        let circle: Vec<String> = self.in_progress[start..]
             .iter()
-            .position(|open| *open == (kind, name.to_owned()))
-        {
-            let circle = self.open[from..]
-                .iter()
-                .map(|(kind, name)| shown(kind, name))
-                .chain([shown(kind, name)]);
-            let what = format!(
+            .chain([variable])
+            .map(Variable::to_string)
+            .collect();
+        let problem = Problem::at(
+            position,
+            format!(
                 "values refer to each other in a circle: {}",
-                circle.collect::<Vec<_>>().join(" → ")
-            );
-            let mut problem = Problem::at(place, what);
-            if kind == "env" && self.open.last() == Some(&(kind, name.to_owned())) {
-                problem = problem.help(format!(
-                    "{name} refers to itself, but joinder's environment does not set it"
-                ));
-            }
-            self.problems.push(problem);
-            // set a value, so that values that refer to it are not reported too
-            self.values(kind).insert(name.to_owned(), String::new());
-            return;
+                circle.join(" → ")
+            ),
+        );
+
+        let refers_to_itself = self.in_progress.last() == Some(variable);
+        if refers_to_itself && variable.namespace == Namespace::Env {
+            let name = &variable.name;
+            return Err(problem.help(format!(
+                "{name} refers to itself, but joinder's environment does not set it"
+            )));
         }
-        if let Err(problem) = VAR_DEPTH.check(self.open.len() + 1, place) {
-            self.problems.push(problem);
-            self.values(kind).insert(name.to_owned(), String::new());
-            return;
-        }
-        self.open.push((kind, name.to_owned()));
-        // values from the process that hide those of the file for this text
-        let mut own = BTreeMap::new();
-        for asked in template::names(&text)
-            .into_iter()
-            .filter(|asked| matches!(asked.kind, "vars" | "env"))
-        {
-            let of_process = asked.kind == "env"
-                && ((kind == "env" && asked.name == name)
-                    || (kind == "vars" && self.is_version_1()));
-            match self.process.get(&asked.name).filter(|_| of_process) {
-                Some(value) => drop(own.insert(asked.name, value.clone())),
-                None => self.resolve(asked.kind, &asked.name),
-            }
-        }
-        self.open.pop();
-        // already set because of a circular reference
-        if self.values(kind).contains_key(name) {
-            return;
-        }
-        let here = (!own.is_empty()).then(|| {
+        Err(problem)
+    }
+
+    /// An empty text if the template has errors, which are reported.
+    fn render(
+        &mut self,
+        text: &str,
+        position: Place,
+        env_overrides: BTreeMap<String, String>,
+    ) -> String {
+        let result = if env_overrides.is_empty() {
+            write_out(text, position, &self.values, self.sources)
+        } else {
             let mut values = self.values.clone();
-            values.env.extend(own);
-            values
-        });
-        let written = match template::expand(
-            &text,
-            place,
-            here.as_ref().unwrap_or(&self.values),
-            self.sources,
-        ) {
-            Ok(text) => text,
-            Err(all) => {
-                self.problems.extend(all);
+            values.env.extend(env_overrides);
+            write_out(text, position, &values, self.sources)
+        };
+
+        match result {
+            Ok(output) => output,
+            Err(problems) => {
+                self.problems.extend(problems);
                 String::new()
             }
-        };
-        self.values(kind).insert(name.to_owned(), written);
+        }
     }
-}
 
-/// A name as written in templates; vars are shortened to their name.
-fn shown(kind: &str, name: &str) -> String {
-    if kind == "vars" {
-        name.to_owned()
-    } else {
-        format!(".env.{name}")
+    fn is_resolved(&self, variable: &Variable) -> bool {
+        self.values
+            .in_namespace(variable.namespace)
+            .contains_key(&variable.name)
+    }
+
+    fn set(&mut self, variable: &Variable, value: String) {
+        self.values
+            .in_namespace_mut(variable.namespace)
+            .insert(variable.name.clone(), value);
     }
 }
 
@@ -207,40 +252,34 @@ fn shown(kind: &str, name: &str) -> String {
 mod tests {
     use super::*;
 
-    fn resolved(vars: &[(&str, &str)]) -> (BTreeMap<String, String>, Vec<String>) {
-        let place = Some(Place {
-            file: 0,
-            start: 0,
-            end: 0,
-        });
-        let raw = vars
-            .iter()
-            .map(|(name, text)| {
-                (
-                    (*name).to_owned(),
-                    Raw {
-                        text: (*text).to_owned(),
-                        place,
-                    },
-                )
-            })
-            .collect();
+    /// The values of the vars, and the messages of the problems.
+    fn resolve_vars(definitions: &[(&str, &str)]) -> (BTreeMap<String, String>, Vec<String>) {
+        let mut vars = BTreeMap::new();
+        for &(name, text) in definitions {
+            let raw = Raw {
+                text: text.to_owned(),
+                place: Some(Place::start_of_file(0)),
+            };
+            vars.insert(name.to_owned(), raw);
+        }
+        let process_env = [("HOME".to_owned(), "/h".to_owned())].into();
+
         let mut problems = Vec::new();
-        let process = [("HOME".to_owned(), "/h".to_owned())].into();
         let values = resolve(
-            &raw,
+            &vars,
             &BTreeMap::new(),
-            &process,
+            &process_env,
             (Labels::default(), Unknown::default()),
             &Sources::default(),
             &mut problems,
         );
-        (values.vars, problems.into_iter().map(|p| p.what).collect())
+        let messages = problems.into_iter().map(|problem| problem.what).collect();
+        (values.vars, messages)
     }
 
     #[test]
-    fn vars_may_ask_for_later_ones() {
-        let (vars, problems) = resolved(&[
+    fn vars_may_refer_to_later_ones() {
+        let (vars, problems) = resolve_vars(&[
             ("a", "{{ .vars.b }}{{ .vars.c }}"),
             ("b", "{{ .vars.c }}!"),
             ("c", "{{ .env.HOME }}"),
@@ -250,8 +289,8 @@ mod tests {
     }
 
     #[test]
-    fn a_circle_is_named_once() {
-        let (_, problems) = resolved(&[
+    fn a_circle_is_reported_once() {
+        let (_, problems) = resolve_vars(&[
             ("a", "{{ .vars.b }}"),
             ("b", "{{ .vars.c }}"),
             ("c", "{{ .vars.a }}"),

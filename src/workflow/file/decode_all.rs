@@ -2,84 +2,103 @@
 //!
 //! serde stops at the first error. So each value with an error is reported and removed, and the rest is read again until it succeeds.
 
-use std::collections::HashSet;
+use std::borrow::Cow;
 
 use serde::de::DeserializeOwned;
 
-use super::decode::{De, ONE_OF};
+use super::decode::{NodeDeserializer, ONE_OF};
+use super::decode_error::DecodeError;
 use super::{Node, Problem, Value};
 use crate::workflow::limits::MAX_PROBLEMS;
 
-/// The result of reading a type from a tree.
-pub(crate) struct Read<T> {
+/// Each mistake costs another reading, also one that follows from another and is not reported.
+const MAX_READINGS: usize = 2 * MAX_PROBLEMS;
+
+pub(crate) struct Decoded<T> {
     /// The value, without what was removed; `None` if the rest cannot be read either.
     pub(crate) value: Option<T>,
     /// Whether nothing was removed.
+    // RENAME: is_complete
     pub(crate) whole: bool,
 }
 
+/// Where a node with an error was removed.
+struct Removal {
+    parent_id: usize,
+    /// `None` for an item of a list.
+    key: Option<String>,
+}
+
+impl Removal {
+    /// Whether an error only says that the removed key is missing.
+    fn explains(&self, error: &DecodeError) -> bool {
+        let Some(missing_key) = error.missing_key else {
+            return false;
+        };
+        error.node_id == Some(self.parent_id)
+            && (missing_key == ONE_OF || self.key.as_deref() == Some(missing_key))
+    }
+}
+
 /// Reads a type; errors are added to `problems`.
-pub(crate) fn decode<T: DeserializeOwned>(root: &Node, problems: &mut Vec<Problem>) -> Read<T> {
-    let mut rest = std::borrow::Cow::Borrowed(root);
-    // A key that was removed must not be reported as missing: (the map's id, the key).
-    let mut left_out: HashSet<(usize, String)> = HashSet::new();
-    // each mistake costs another reading; one that follows from another is not reported
-    for _ in 0..2 * MAX_PROBLEMS {
-        let misfit = match T::deserialize(De(&rest)) {
+pub(crate) fn decode<T: DeserializeOwned>(root: &Node, problems: &mut Vec<Problem>) -> Decoded<T> {
+    let mut tree = Cow::Borrowed(root);
+    let mut removals: Vec<Removal> = Vec::new();
+
+    for _ in 0..MAX_READINGS {
+        let error = match T::deserialize(NodeDeserializer::new(&tree)) {
             Ok(value) => {
-                return Read {
+                return Decoded {
                     value: Some(value),
-                    whole: left_out.is_empty(),
+                    whole: removals.is_empty(),
                 };
             }
-            Err(misfit) => misfit,
+            Err(error) => error,
         };
-        let (node, missing) = (misfit.leave_out, misfit.missing);
-        let is_left_out = |map: usize, key: &str| {
-            left_out
-                .iter()
-                .any(|(from, left)| *from == map && (left == key || key == ONE_OF))
-        };
-        let follows = node
-            .zip(missing)
-            .is_some_and(|(node, key)| is_left_out(node, key));
-        if !follows {
-            problems.extend(misfit.problem());
+
+        let node_id = error.node_id;
+        if !removals.iter().any(|removal| removal.explains(&error)) {
+            problems.extend(error.into_problem());
         }
         if problems.len() >= MAX_PROBLEMS {
             break;
         }
-        let Some(from) = node.and_then(|id| remove(rest.to_mut(), id)) else {
-            return Read {
-                value: None,
-                whole: false,
-            };
-        };
-        left_out.insert(from);
+
+        match node_id.and_then(|id| remove_node(tree.to_mut(), id)) {
+            Some(removal) => removals.push(removal),
+            None => break,
+        }
     }
-    Read {
+
+    Decoded {
         value: None,
         whole: false,
     }
 }
 
-/// Removes a node from its map or list; returns the id of the map or list, and the key.
-fn remove(node: &mut Node, id: usize) -> Option<(usize, String)> {
-    let own = node.id;
-    match &mut node.value {
+/// Removes the node with this id from its map or list, anywhere below `parent`.
+fn remove_node(parent: &mut Node, id: usize) -> Option<Removal> {
+    let parent_id = parent.id;
+    match &mut parent.value {
         Value::Scalar(_) => None,
         Value::List(items) => match items.iter().position(|item| item.id == id) {
-            Some(at) => {
-                items.remove(at);
-                Some((own, String::new()))
+            Some(index) => {
+                items.remove(index);
+                Some(Removal {
+                    parent_id,
+                    key: None,
+                })
             }
-            None => items.iter_mut().find_map(|item| remove(item, id)),
+            None => items.iter_mut().find_map(|item| remove_node(item, id)),
         },
         Value::Map(entries) => match entries.iter().position(|entry| entry.node.id == id) {
-            Some(at) => Some((own, entries.remove(at).key)),
+            Some(index) => Some(Removal {
+                parent_id,
+                key: Some(entries.remove(index).key),
+            }),
             None => entries
                 .iter_mut()
-                .find_map(|entry| remove(&mut entry.node, id)),
+                .find_map(|entry| remove_node(&mut entry.node, id)),
         },
     }
 }

@@ -2,47 +2,106 @@
 
 use std::fmt;
 
-use annotate_snippets::{AnnotationKind, Level, Renderer, Snippet};
+use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
 
 use super::{Place, Problem, Sources};
 use crate::workflow::limits::MAX_PROBLEMS;
 
-/// Maximum number of errors displayed; the others are only counted.
-const MOST_SHOWN: usize = 50;
-/// Maximum number of positions displayed for one error.
-const MOST_PLACES: usize = 8;
+/// Further errors are only counted.
+const MAX_DISPLAYED_PROBLEMS: usize = 50;
+/// Further repetitions of one error are only counted.
+const MAX_DISPLAYED_REPETITIONS: usize = 8;
 
 /// All errors, with the files that they refer to.
 #[derive(Clone, Debug, Default)]
 pub struct Problems {
     sources: Sources,
-    all: Vec<Problem>,
+    list: Vec<Problem>,
     /// Whether some checks were skipped because of the errors.
-    partial: bool,
+    has_skipped_checks: bool,
+}
+
+/// An error, and the other positions that have the same one.
+struct DistinctProblem<'a> {
+    first: &'a Problem,
+    repetitions: Vec<Place>,
 }
 
 impl Problems {
-    pub(crate) fn new(sources: Sources, mut all: Vec<Problem>, partial: bool) -> Self {
-        all.extend(sources.false_space());
-        // In the order of the file, not of the checks.
-        all.sort_by_key(|problem| problem.place);
-        all.dedup();
-        all.truncate(MAX_PROBLEMS);
+    pub(crate) fn new(sources: Sources, mut list: Vec<Problem>, has_skipped_checks: bool) -> Self {
+        list.extend(sources.find_false_space());
+        // in the order of the file, not of the checks
+        list.sort_by_key(|problem| problem.place);
+        list.dedup();
+        list.truncate(MAX_PROBLEMS);
+
         Self {
             sources,
-            all,
-            partial,
+            list,
+            has_skipped_checks,
         }
     }
 
-    /// Number of errors.
     pub fn count(&self) -> usize {
-        self.all.len()
+        self.list.len()
     }
 
     /// The text of the first error, without its position.
+    // RENAME: first_message
     pub(crate) fn first(&self) -> &str {
-        self.all.first().map_or("", |problem| &problem.what)
+        self.list.first().map_or("", |problem| &problem.what)
+    }
+
+    fn group_repetitions(&self) -> Vec<DistinctProblem<'_>> {
+        let mut groups: Vec<DistinctProblem<'_>> = Vec::new();
+        for problem in &self.list {
+            let existing = groups
+                .iter_mut()
+                .find(|group| group.first.what == problem.what && group.first.help == problem.help);
+            match existing {
+                Some(group) => group.repetitions.extend(problem.place),
+                None => groups.push(DistinctProblem {
+                    first: problem,
+                    repetitions: Vec::new(),
+                }),
+            }
+        }
+        groups
+    }
+
+    fn render(&self, problem: &DistinctProblem<'_>) -> String {
+        let mut group = Group::with_title(Level::ERROR.primary_title(problem.first.what.as_str()));
+
+        if let Some(position) = problem.first.place {
+            let snippet = Snippet::source(self.sources.text(position.file))
+                .path(self.sources.name(position.file))
+                .annotation(AnnotationKind::Primary.span(position.start..position.end));
+            group = group.element(snippet);
+        }
+        if let Some(help) = &problem.first.help {
+            group = group.element(Level::HELP.message(help.as_str()));
+        }
+        if !problem.repetitions.is_empty() {
+            let note = self.describe_repetitions(&problem.repetitions);
+            group = group.element(Level::NOTE.message(note));
+        }
+
+        Renderer::plain().render(&[group])
+    }
+
+    /// `also at w.yaml:3:9, w.yaml:5:1`, shortened if there are too many.
+    fn describe_repetitions(&self, positions: &[Place]) -> String {
+        let displayed: Vec<String> = positions
+            .iter()
+            .take(MAX_DISPLAYED_REPETITIONS)
+            .map(|position| self.sources.format_line_and_column(*position))
+            .collect();
+        let list = displayed.join(", ");
+
+        match positions.len() - displayed.len() {
+            0 => format!("also at {list}"),
+            hidden => format!("also at {list} and {hidden} more"),
+        }
     }
 }
 
@@ -56,77 +115,25 @@ impl From<Problem> for Problems {
 impl fmt::Display for Problems {
     /// Each error with `file:line:column`, its line, a caret, and advice. An error that occurs in several places is displayed once.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut different: Vec<(&Problem, Vec<Place>)> = Vec::new();
-        for problem in &self.all {
-            let same = different
-                .iter_mut()
-                .find(|(first, _)| first.what == problem.what && first.help == problem.help);
-            match (same, problem.place) {
-                (Some((_, also)), Some(place)) => also.push(place),
-                (Some(_), None) => {}
-                (None, _) => different.push((problem, Vec::new())),
-            }
+        let problems = self.group_repetitions();
+        let rendered: Vec<String> = problems
+            .iter()
+            .take(MAX_DISPLAYED_PROBLEMS)
+            .map(|problem| self.render(problem))
+            .collect();
+        f.write_str(&rendered.join("\n\n"))?;
+
+        if problems.len() > rendered.len() {
+            write!(f, "\n\n… and {} more", problems.len() - rendered.len())?;
         }
-        for (at, (problem, also)) in different.iter().take(MOST_SHOWN).enumerate() {
-            if at > 0 {
-                f.write_str("\n\n")?;
-            }
-            f.write_str(&render(&self.sources, problem, also))?;
-        }
-        if different.len() > MOST_SHOWN {
-            write!(f, "\n\n… and {} more", different.len() - MOST_SHOWN)?;
-        }
-        if self.all.len() >= MAX_PROBLEMS {
+        if self.list.len() >= MAX_PROBLEMS {
             write!(
                 f,
                 "\n\nFix these first: after {MAX_PROBLEMS} mistakes, the rest is not checked."
             )?;
-        } else if self.partial {
+        } else if self.has_skipped_checks {
             f.write_str("\n\nFix this first: checks across tasks were skipped and may find more.")?;
         }
         Ok(())
     }
-}
-
-fn render(sources: &Sources, problem: &Problem, also: &[Place]) -> String {
-    let title = Level::ERROR.primary_title(problem.what.as_str());
-    let mut group = match problem.place {
-        None => annotate_snippets::Group::with_title(title),
-        Some(place) => {
-            let (name, text) = sources.get(place.file);
-            let snippet = Snippet::source(text)
-                .path(name)
-                .annotation(AnnotationKind::Primary.span(place.start..place.end));
-            title.element(snippet)
-        }
-    };
-    if let Some(help) = &problem.help {
-        group = group.element(Level::HELP.message(help.as_str()));
-    }
-    if let Some(also) = places(sources, also) {
-        group = group.element(Level::NOTE.message(also));
-    }
-    Renderer::plain().render(&[group])
-}
-
-/// `also at w.yaml:3:9, w.yaml:5:1`, shortened if there are too many.
-fn places(sources: &Sources, also: &[Place]) -> Option<String> {
-    let shown = also.iter().take(MOST_PLACES).map(|place| {
-        let (name, text) = sources.get(place.file);
-        let before = &text[..place.start];
-        let line = before.rsplit('\n').next().unwrap_or_default();
-        format!(
-            "{name}:{}:{}",
-            before.matches('\n').count() + 1,
-            line.chars().count() + 1
-        )
-    });
-    let shown: Vec<String> = shown.collect();
-    let more = also.len() - shown.len();
-    let more = if more > 0 {
-        format!(" and {more} more")
-    } else {
-        String::new()
-    };
-    (!shown.is_empty()).then(|| format!("also at {}{more}", shown.join(", ")))
 }

@@ -9,25 +9,27 @@ pub(crate) struct Findings<'a> {
 }
 
 impl<'a> Findings<'a> {
-    /// An empty collection.
     pub(crate) fn new(root: &'a Node, problems: &'a mut Vec<Problem>) -> Self {
         Self { root, problems }
     }
 
     /// Reports an error at a path.
-    pub(crate) fn wrong(&mut self, path: &Path, what: impl Into<String>) {
-        self.problems.push(Problem::at(self.root.find(path), what));
+    // RENAME: report
+    pub(crate) fn wrong(&mut self, path: &Path, message: impl Into<String>) {
+        self.problems
+            .push(Problem::at(self.root.find(path), message));
     }
 
     /// Reports an error at a path, with advice.
+    // RENAME: report_with_help
     pub(crate) fn wrong_with(
         &mut self,
         path: &Path,
-        what: impl Into<String>,
+        message: impl Into<String>,
         help: impl Into<String>,
     ) {
         self.problems
-            .push(Problem::at(self.root.find(path), what).help(help));
+            .push(Problem::at(self.root.find(path), message).help(help));
     }
 
     /// Whether the value at a path comes from an imported file.

@@ -3,8 +3,10 @@
 mod advice;
 mod decode;
 mod decode_all;
+mod decode_error;
 mod diagnostics;
 mod findings;
+mod parse;
 mod position;
 mod problem;
 mod source;
@@ -19,4 +21,4 @@ pub(crate) use problem::Problem;
 pub use problem::suggestion;
 pub(crate) use source::{Sources, read};
 pub(crate) use tree::{Dialect, Entry, Node, Path, Style, Text, Value};
-pub(crate) use yaml11::{Plain, key as yaml11_key, plain, text as yaml11_text};
+pub(crate) use yaml11::{Plain, plain, yaml11_key, yaml11_text};

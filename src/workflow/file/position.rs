@@ -2,11 +2,40 @@
 
 /// A range of bytes in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+// RENAME: Position
 pub(crate) struct Place {
     /// The index of the file in the sources.
     pub(crate) file: usize,
-    /// First byte.
     pub(crate) start: usize,
     /// The byte after the last one.
     pub(crate) end: usize,
+}
+
+impl Place {
+    /// An empty range.
+    pub(crate) fn at_offset(file: usize, offset: usize) -> Self {
+        Self {
+            file,
+            start: offset,
+            end: offset,
+        }
+    }
+
+    pub(crate) fn start_of_file(file: usize) -> Self {
+        Self::at_offset(file, 0)
+    }
+
+    /// The line in which it starts, counted from 1. `text` is that of its file.
+    pub(super) fn line_in(self, text: &str) -> usize {
+        text[..self.start].matches('\n').count() + 1
+    }
+
+    /// The character of its line at which it starts, counted from 1. `text` is that of its file.
+    pub(super) fn column_in(self, text: &str) -> usize {
+        let earlier_characters = text[..self.start]
+            .chars()
+            .rev()
+            .take_while(|character| *character != '\n');
+        earlier_characters.count() + 1
+    }
 }

@@ -2,35 +2,38 @@
 
 use super::Place;
 
-/// One error.
+/// Names are only suggested if their Jaro-Winkler similarity, from 0 to 1, is above this.
+const MIN_SIMILARITY: f64 = 0.8;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Problem {
+    // RENAME: position
     pub(crate) place: Option<Place>,
+    // RENAME: message
     pub(crate) what: String,
     pub(crate) help: Option<String>,
 }
 
 impl Problem {
-    /// An error at a position.
-    pub(crate) fn at(place: Place, what: impl Into<String>) -> Self {
+    pub(crate) fn at(position: Place, message: impl Into<String>) -> Self {
         Self {
-            place: Some(place),
-            what: what.into(),
+            place: Some(position),
+            what: message.into(),
             help: None,
         }
     }
 
-    /// An error without a position.
-    pub(crate) fn of(what: impl Into<String>) -> Self {
+    // RENAME: without_position
+    pub(crate) fn of(message: impl Into<String>) -> Self {
         Self {
             place: None,
-            what: what.into(),
+            what: message.into(),
             help: None,
         }
     }
 
-    /// Adds advice.
     #[must_use]
+    // RENAME: with_help
     pub(crate) fn help(mut self, help: impl Into<String>) -> Self {
         self.help = Some(help.into());
         self
@@ -38,21 +41,28 @@ impl Problem {
 }
 
 /// The name in `known` that was probably meant.
+// RENAME: closest_name
 pub fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
-    let lower = word.to_lowercase();
-    let close = |other: &str| {
-        let other = other.to_lowercase();
-        if other == lower {
-            2.0
-        } else {
-            strsim::jaro_winkler(&other, &lower)
-        }
-    };
-    let best = known
+    let word = word.to_lowercase();
+    let (name, best) = known
         .into_iter()
-        .map(|other| (close(other), other))
-        .max_by(|a, b| a.0.total_cmp(&b.0))?;
-    (best.0 > 0.8).then_some(best.1)
+        .map(|name| (name, similarity(&name.to_lowercase(), &word)))
+        .max_by(|(_, first), (_, second)| first.total_cmp(second))?;
+
+    if best > MIN_SIMILARITY {
+        Some(name)
+    } else {
+        None
+    }
+}
+
+/// Equal words rank above all others.
+fn similarity(name: &str, word: &str) -> f64 {
+    if name == word {
+        2.0
+    } else {
+        strsim::jaro_winkler(name, word)
+    }
 }
 
 #[cfg(test)]

@@ -5,162 +5,203 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::tree::{self, Amount, Tree};
-use super::{Dialect, Node, Place, Problem};
+use super::parse::{Document, parse_document};
+use super::tree::TreeSize;
+use super::{Dialect, Node, Place, Problem, advice};
 use crate::sys::input;
 use crate::workflow::examples::example;
-use crate::workflow::limits::{EXPANDED_SIZE, FILE_SIZE, IMPORT_DEPTH, IMPORTS, TEMPLATE_OUTPUT};
+use crate::workflow::limits::{
+    EXPANDED_SIZE_LIMIT, FILE_SIZE, IMPORT_DEPTH_LIMIT, IMPORTS_LIMIT, TOTAL_TEMPLATE_OUTPUT_LIMIT,
+};
 
 /// All files that positions refer to.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sources {
-    files: Vec<(PathBuf, String)>,
-    next_id: usize,
-    /// What all files so far amount to.
-    amount: Amount,
+    files: Vec<SourceFile>,
+    next_node_id: usize,
+    total_size: TreeSize,
     /// A limit for all files together was exceeded and reported, so no more are read.
     is_full: bool,
     template_output_bytes: Arc<AtomicUsize>,
 }
 
+#[derive(Clone, Debug)]
+struct SourceFile {
+    path: PathBuf,
+    text: String,
+}
+
 impl Sources {
-    /// A file's name as written by the user, and its text.
-    pub(crate) fn get(&self, file: usize) -> (String, &str) {
-        self.files
-            .get(file)
-            .map_or_else(Default::default, |(path, text)| {
-                (path.display().to_string(), text.as_str())
-            })
+    /// A file's name as written by the user.
+    pub(super) fn name(&self, file: usize) -> String {
+        match self.files.get(file) {
+            Some(source) => source.path.display().to_string(),
+            None => String::new(),
+        }
+    }
+
+    pub(crate) fn text(&self, file: usize) -> &str {
+        self.files.get(file).map_or("", |source| &source.text)
     }
 
     /// As in `w.yaml:3`.
-    pub(crate) fn line_of(&self, place: Place) -> String {
-        let (name, text) = self.get(place.file);
-        format!("{name}:{}", text[..place.start].matches('\n').count() + 1)
+    // RENAME: format_line
+    pub(crate) fn line_of(&self, position: Place) -> String {
+        let line = position.line_in(self.text(position.file));
+        format!("{}:{line}", self.name(position.file))
+    }
+
+    /// As in `w.yaml:3:9`.
+    pub(super) fn format_line_and_column(&self, position: Place) -> String {
+        let column = position.column_in(self.text(position.file));
+        format!("{}:{column}", self.line_of(position))
     }
 
     /// The first false space in any file. It explains mistakes that seem to be elsewhere.
-    pub(super) fn false_space(&self) -> Option<Problem> {
+    pub(super) fn find_false_space(&self) -> Option<Problem> {
         self.files
             .iter()
             .enumerate()
-            .find_map(|(file, (_, text))| super::advice::false_space(file, text))
+            .find_map(|(index, source)| advice::find_false_space(index, &source.text))
     }
 
     /// Counts the result of a template, and checks the limit for all of them.
-    pub(crate) fn add_template_output(&self, bytes: usize, place: Place) -> Result<(), Problem> {
-        TEMPLATE_OUTPUT.check(
-            self.template_output_bytes
-                .fetch_add(bytes, Ordering::Relaxed)
-                + bytes,
-            place,
-        )
+    pub(crate) fn add_template_output(&self, bytes: usize, position: Place) -> Result<(), Problem> {
+        let earlier_bytes = self
+            .template_output_bytes
+            .fetch_add(bytes, Ordering::Relaxed);
+        TOTAL_TEMPLATE_OUTPUT_LIMIT.check(earlier_bytes + bytes, position)
     }
 
-    /// Reads the file `name`, which `file` imports; `above` are `file` and those that import it. Also returns its path.
+    /// Reads the file `name`, and returns its path and its tree. `import_chain` has the importing file and those that import it.
     pub(crate) fn import(
         &mut self,
         name: &str,
-        place: Place,
-        file: &Path,
-        above: &[PathBuf],
+        position: Place,
+        importing_file: &Path,
+        import_chain: &[PathBuf],
         dialect: Dialect,
         problems: &mut Vec<Problem>,
     ) -> Option<(PathBuf, Node)> {
         if self.is_full {
             return None;
         }
-        let target = file.parent().unwrap_or(Path::new("")).join(name);
-        let real = target.canonicalize().unwrap_or_else(|_| target.clone());
-        let refused = if let Some(from) = above.iter().position(|open| *open == real) {
-            let short = |path: &PathBuf| {
-                path.file_name()
-                    .unwrap_or_default()
-                    .to_string_lossy()
-                    .into_owned()
-            };
-            let circle: Vec<String> = above[from..].iter().chain([&real]).map(short).collect();
-            Problem::at(
-                place,
-                format!(
-                    "files import each other in a circle: {}",
-                    circle.join(" → ")
-                ),
-            )
-        } else if let Err(problem) = IMPORT_DEPTH.check(above.len(), place) {
-            problem
-        } else if let Err(problem) = IMPORTS.check(self.files.len(), place) {
-            self.is_full = true;
-            problem.help("a file that is imported again counts again")
-        } else if let Err(e) = std::fs::metadata(&target) {
-            let problem = Problem::at(place, format!("cannot import {}: {e}", target.display()));
-            problem.help("the path is relative to the folder of the importing file")
-        } else {
-            match read(&target).and_then(|text| {
-                Ok(self
-                    .parse(&target, &text)?
-                    .read_as(dialect, &text, problems))
-            }) {
-                Ok(root) => return Some((target, root)),
-                Err(problem) if self.is_full => Problem {
-                    place: Some(place),
-                    ..problem
-                },
-                Err(problem) => Problem {
-                    place: problem.place.or(Some(place)),
-                    ..problem
-                },
+
+        let path = importing_file.parent().unwrap_or(Path::new("")).join(name);
+        if let Err(problem) = self.check_import(&path, position, import_chain) {
+            problems.push(problem);
+            return None;
+        }
+
+        match self.read_tree(&path, dialect, problems) {
+            Ok(root) => Some((path, root)),
+            Err(mut problem) => {
+                // a limit for all files is exceeded by the import, not by a line of the imported file
+                if self.is_full || problem.place.is_none() {
+                    problem.place = Some(position);
+                }
+                problems.push(problem);
+                None
             }
-        };
-        problems.push(refused);
-        None
+        }
     }
 
     /// Parses a text as if it had been read from `path`.
     ///
     /// # Errors
     /// Errors that prevent reading the text.
-    pub(crate) fn parse(&mut self, path: &Path, text: &str) -> Result<Tree, Problem> {
+    pub(crate) fn parse(&mut self, path: &Path, text: &str) -> Result<Document, Problem> {
         let file = self.files.len();
-        self.files.push((path.to_owned(), text.to_owned()));
+        self.files.push(SourceFile {
+            path: path.to_owned(),
+            text: text.to_owned(),
+        });
         if text.trim_start_matches('\u{feff}').trim().is_empty() {
-            return Err(Problem::of(format!(
-                "{} is not a workflow: it is empty",
-                path.display()
-            )));
+            return Err(not_a_workflow(path, "it is empty"));
         }
-        let first_id = self.next_id;
-        // ids are unique across files: a file has fewer values than bytes
-        self.next_id += text.len() + 1;
-        self.amount.bytes += text.len();
 
-        let parsed = EXPANDED_SIZE
-            .check(
-                self.amount.bytes,
-                Place {
-                    file,
-                    start: 0,
-                    end: 0,
-                },
-            )
-            .and_then(|()| tree::parse(file, text, first_id, &mut self.amount));
-        self.is_full |= self.amount.is_above_limits();
-        parsed
+        // ids are unique across files: a file has fewer values than bytes
+        let first_node_id = self.next_node_id;
+        self.next_node_id += text.len() + 1;
+        self.total_size.bytes += text.len();
+
+        let document = EXPANDED_SIZE_LIMIT
+            .check(self.total_size.bytes, Place::start_of_file(file))
+            .and_then(|()| parse_document(file, text, first_node_id, &mut self.total_size));
+        self.is_full |= self.total_size.is_above_limits();
+        document
+    }
+
+    fn check_import(
+        &mut self,
+        path: &Path,
+        position: Place,
+        import_chain: &[PathBuf],
+    ) -> Result<(), Problem> {
+        check_import_circle(path, position, import_chain)?;
+        IMPORT_DEPTH_LIMIT.check(import_chain.len(), position)?;
+
+        if let Err(problem) = IMPORTS_LIMIT.check(self.files.len(), position) {
+            self.is_full = true;
+            return Err(problem.help("a file that is imported again counts again"));
+        }
+        if let Err(error) = std::fs::metadata(path) {
+            let problem = Problem::at(
+                position,
+                format!("cannot import {}: {error}", path.display()),
+            );
+            return Err(problem.help("the path is relative to the folder of the importing file"));
+        }
+        Ok(())
+    }
+
+    fn read_tree(
+        &mut self,
+        path: &Path,
+        dialect: Dialect,
+        problems: &mut Vec<Problem>,
+    ) -> Result<Node, Problem> {
+        let text = read(path)?;
+        let document = self.parse(path, &text)?;
+        Ok(document.read_as(dialect, &text, problems))
     }
 }
 
+fn check_import_circle(
+    path: &Path,
+    position: Place,
+    import_chain: &[PathBuf],
+) -> Result<(), Problem> {
+    let canonical = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let Some(start) = import_chain
+        .iter()
+        .position(|importer| *importer == canonical)
+    else {
+        return Ok(());
+    };
+
+    let circle = import_chain[start..].iter().chain([&canonical]);
+    let names: Vec<_> = circle
+        .map(|path| path.file_name().unwrap_or_default().to_string_lossy())
+        .collect();
+    Err(Problem::at(
+        position,
+        format!("files import each other in a circle: {}", names.join(" → ")),
+    ))
+}
+
 /// The text of a file, or of the example with this name.
+// RENAME: read_workflow
 pub(crate) fn read(path: &Path) -> Result<String, Problem> {
-    let file = path.display();
     if !input::is_pipe(path) {
         match std::fs::metadata(path) {
-            Err(e) if e.kind() == ErrorKind::NotFound => {
-                return example(path).map_err(|hint| {
-                    Problem::of(format!("cannot read workflow {file}: {e}")).help(hint)
-                });
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                return example(path).map_err(|hint| cannot_read(path, &error).help(hint));
             }
-            Ok(found) if found.is_dir() => return Err(not_a_workflow(path, "it is a folder")),
-            Ok(found) if !found.is_file() => {
+            Ok(metadata) if metadata.is_dir() => {
+                return Err(not_a_workflow(path, "it is a folder"));
+            }
+            Ok(metadata) if !metadata.is_file() => {
                 return Err(not_a_workflow(path, "it is not a regular file"));
             }
             _ => {}
@@ -170,12 +211,16 @@ pub(crate) fn read(path: &Path) -> Result<String, Problem> {
     input::read_to_string(path, FILE_SIZE.max as u64).map_err(|error| match error.kind() {
         ErrorKind::FileTooLarge => not_a_workflow(path, &FILE_SIZE.exceeded()),
         ErrorKind::InvalidData => not_a_workflow(path, &error.to_string()),
-        _ => Problem::of(format!("cannot read workflow {file}: {error}")),
+        _ => cannot_read(path, &error),
     })
 }
 
-fn not_a_workflow(path: &Path, why: &str) -> Problem {
-    Problem::of(format!("{} is not a workflow: {why}", path.display()))
+fn cannot_read(path: &Path, error: &std::io::Error) -> Problem {
+    Problem::of(format!("cannot read workflow {}: {error}", path.display()))
+}
+
+fn not_a_workflow(path: &Path, reason: &str) -> Problem {
+    Problem::of(format!("{} is not a workflow: {reason}", path.display()))
 }
 
 #[cfg(test)]
@@ -186,7 +231,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_no_regular_file_is_not_waited_for() {
+    fn a_device_is_refused_without_reading_it() {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("a.yaml");
         // a device: with a FIFO, a failing test would block
@@ -202,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_shell_hands_over_is_read() {
+    fn a_pipe_from_a_shell_is_read() {
         for dir in ["/dev/fd", "/proc/self/fd"] {
             let (reader, mut writer) = std::io::pipe().expect("a pipe");
             writer.write_all(b"version: 2").expect("written");

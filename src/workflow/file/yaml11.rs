@@ -2,6 +2,7 @@
 
 /// An unquoted scalar.
 #[derive(Clone, Debug, PartialEq)]
+// RENAME: PlainScalar
 pub(crate) enum Plain {
     Null,
     Bool(bool),
@@ -12,96 +13,95 @@ pub(crate) enum Plain {
 }
 
 /// The type of an unquoted scalar.
+// RENAME: classify_plain_scalar
 pub(crate) fn plain(text: &str) -> Plain {
     match text {
-        "" | "~" | "null" | "Null" | "NULL" => return Plain::Null,
+        "" | "~" | "null" | "Null" | "NULL" => Plain::Null,
         "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
-            return Plain::Bool(true);
+            Plain::Bool(true)
         }
         "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => {
-            return Plain::Bool(false);
+            Plain::Bool(false)
         }
-        ".nan" | ".NaN" | ".NAN" => return Plain::Float(f64::NAN),
-        ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => {
-            return Plain::Float(f64::INFINITY);
-        }
-        "-.inf" | "-.Inf" | "-.INF" => return Plain::Float(f64::NEG_INFINITY),
-        _ => {}
+        ".nan" | ".NaN" | ".NAN" => Plain::Float(f64::NAN),
+        ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => Plain::Float(f64::INFINITY),
+        "-.inf" | "-.Inf" | "-.INF" => Plain::Float(f64::NEG_INFINITY),
+        _ => parse_number(text).unwrap_or(Plain::Text),
     }
-    match text.as_bytes().first() {
-        Some(b'0'..=b'9' | b'+' | b'-') => number(&text.replace('_', "")),
+}
+
+fn has_underscores_only_between_digits(text: &str) -> bool {
+    text.match_indices('_').all(|(index, _)| {
+        text[..index].ends_with(|c: char| c.is_ascii_digit())
+            && text[index + 1..].starts_with(|c: char| c.is_ascii_digit())
+    })
+}
+
+fn parse_number(text: &str) -> Option<Plain> {
+    let digits = text.replace('_', "");
+    match text.as_bytes().first()? {
+        b'0'..=b'9' | b'+' | b'-' => match parse_integer(&digits) {
+            Some(integer) if fits_64_bits(integer, &digits) => Some(Plain::Int(integer)),
+            _ => parse_float(&digits).map(Plain::Float),
+        },
         // after a decimal point, `_` is only allowed between digits
-        Some(b'.') if divides_digits(text) => {
-            float(&text.replace('_', "")).map_or(Plain::Text, Plain::Float)
-        }
-        _ => Plain::Text,
+        b'.' if has_underscores_only_between_digits(text) => parse_float(&digits).map(Plain::Float),
+        _ => None,
     }
 }
 
-fn divides_digits(text: &str) -> bool {
-    let bytes = text.as_bytes();
-    let digit = |at: Option<usize>| {
-        at.and_then(|at| bytes.get(at))
-            .is_some_and(u8::is_ascii_digit)
-    };
-    (0..bytes.len())
-        .filter(|at| bytes[*at] == b'_')
-        .all(|at| digit(at.checked_sub(1)) && digit(Some(at + 1)))
-}
-
-fn number(text: &str) -> Plain {
-    match integer(text) {
-        Some(n)
-            if (i128::from(i64::MIN)..=i128::from(u64::MAX)).contains(&n)
-                && !(text.starts_with('+') && n > i128::from(i64::MAX)) =>
-        {
-            Plain::Int(n)
-        }
-        _ => float(text).map_or(Plain::Text, Plain::Float),
-    }
+/// Go only reads a number with a sign as a signed one.
+fn fits_64_bits(integer: i128, text: &str) -> bool {
+    let fits_unsigned = u64::try_from(integer).is_ok() && !text.starts_with('+');
+    fits_unsigned || i64::try_from(integer).is_ok()
 }
 
 /// An integer with Go's prefixes: `0x`, `0o`, `0b`, and `0` for octal numbers.
-fn integer(text: &str) -> Option<i128> {
-    let (negative, digits) = match text.as_bytes().first()? {
-        b'-' => (true, &text[1..]),
-        b'+' => (false, &text[1..]),
-        _ => (false, text),
+fn parse_integer(text: &str) -> Option<i128> {
+    let unsigned = text
+        .strip_prefix(['-', '+'])
+        .unwrap_or(text)
+        .to_ascii_lowercase();
+    let (radix, digits) = match unsigned.as_bytes() {
+        [b'0', b'x', _, ..] => (16, &unsigned[2..]),
+        [b'0', b'o', _, ..] => (8, &unsigned[2..]),
+        [b'0', b'b', _, ..] => (2, &unsigned[2..]),
+        [b'0', _, ..] => (8, &unsigned[1..]),
+        _ => (10, unsigned.as_str()),
     };
-    let lower = digits.to_ascii_lowercase();
-    let (radix, digits) = match lower.as_bytes() {
-        [b'0', b'x', rest @ ..] if !rest.is_empty() => (16, &lower[2..]),
-        [b'0', b'o', rest @ ..] if !rest.is_empty() => (8, &lower[2..]),
-        [b'0', b'b', rest @ ..] if !rest.is_empty() => (2, &lower[2..]),
-        [b'0', rest @ ..] if !rest.is_empty() => (8, &lower[1..]),
-        _ => (10, lower.as_str()),
-    };
-    if !digits.bytes().all(|b| b.is_ascii_alphanumeric()) {
+
+    // Rust would accept another sign here
+    if !digits.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
         return None;
     }
-    let number = i128::from_str_radix(digits, radix).ok()?;
-    Some(if negative { -number } else { number })
+
+    let magnitude = i128::from_str_radix(digits, radix).ok()?;
+    Some(if text.starts_with('-') {
+        -magnitude
+    } else {
+        magnitude
+    })
 }
 
 /// A number that is too large for a float is a text, and so are Rust's `inf` and `nan`.
-fn float(text: &str) -> Option<f64> {
+fn parse_float(text: &str) -> Option<f64> {
     text.parse::<f64>().ok().filter(|value| value.is_finite())
 }
 
 /// The value of a text field: numbers are reformatted as Go writes them.
-pub(crate) fn text(text: &str) -> String {
+pub(crate) fn yaml11_text(text: &str) -> String {
     match plain(text) {
         Plain::Null => String::new(),
         Plain::Bool(value) => value.to_string(),
         Plain::Int(value) => value.to_string(),
-        Plain::Float(value) => go_float(value),
+        Plain::Float(value) => format_as_go_float(value),
         Plain::Text => text.to_owned(),
     }
 }
 
 /// The text of a key; `None` for values that cannot be keys: null, and numbers that need 64 bits.
-pub(crate) fn key(written: &str) -> Option<String> {
-    match plain(written) {
+pub(crate) fn yaml11_key(scalar: &str) -> Option<String> {
+    match plain(scalar) {
         // the library does not support keys beyond 63 bits
         Plain::Int(value) if value > i128::from(i64::MAX) => None,
         Plain::Null => None,
@@ -110,24 +110,24 @@ pub(crate) fn key(written: &str) -> Option<String> {
         Plain::Float(value) if (value as f32).is_infinite() => {
             Some(if value > 0.0 { ".inf" } else { "-.inf" }.into())
         }
-        _ => Some(text(written)),
+        _ => Some(yaml11_text(scalar)),
     }
 }
 
 /// Go's shortest form of a 32-bit float: with an exponent below 1e-4 and from 1e6 on.
 #[expect(clippy::cast_possible_truncation, reason = "as the library does")]
-fn go_float(value: f64) -> String {
+fn format_as_go_float(value: f64) -> String {
     if value.is_nan() {
         return "NaN".into();
     }
     if value.is_infinite() || (value as f32).is_infinite() {
         return if value > 0.0 { "+Inf" } else { "-Inf" }.into();
     }
-    shortest(&format!("{:e}", value as f32))
+    choose_notation(&format!("{:e}", value as f32))
 }
 
 /// `1.2345e-5`: all significant digits and the exponent, as Go writes it.
-fn shortest(scientific: &str) -> String {
+fn choose_notation(scientific: &str) -> String {
     let (mantissa, exponent) = scientific.split_once('e').unwrap_or((scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
     if (-4..6).contains(&exponent) {
@@ -149,19 +149,19 @@ mod tests {
 
     #[test]
     fn scalars_are_what_kinders_library_makes_of_them() {
-        let mut lines = 0;
+        let mut line_count = 0;
         for line in TABLE.lines().filter(|line| !line.starts_with('#')) {
-            let [written, value, name] = line.split('\t').collect::<Vec<_>>()[..] else {
+            let [scalar, value, name] = line.split('\t').collect::<Vec<_>>()[..] else {
                 panic!("{line:?}")
             };
-            assert_eq!(text(written), value, "value {written:?}");
+            assert_eq!(yaml11_text(scalar), value, "value {scalar:?}");
             assert_eq!(
-                key(written).as_deref(),
+                yaml11_key(scalar).as_deref(),
                 (name != "(refused)").then_some(name),
-                "key {written:?}"
+                "key {scalar:?}"
             );
-            lines += 1;
+            line_count += 1;
         }
-        assert!(lines > 100, "{lines}");
+        assert!(line_count > 100, "{line_count}");
     }
 }

@@ -6,10 +6,9 @@ use serde::Deserialize;
 use super::Size;
 use crate::sys::wait::patience;
 
-/// Default calls per second of a writer.
-const RATE: u32 = 10;
-/// Default size of a value.
-const VALUE: Size = Size(64);
+/// Calls per second of a writer.
+const DEFAULT_RATE: u32 = 10;
+const DEFAULT_VALUE_SIZE: Size = Size(64);
 
 /// The load from joinder's own clients, from the end of `init` on: one writer and one reader of etcd on each voter, and a writer and a
 /// reader through the API server.
@@ -30,17 +29,19 @@ pub struct Load {
 
 impl Load {
     /// Calls per second of each writer. By default fewer on a slow machine, where they would take the time that the cluster needs.
+    // RENAME: write_rate
     pub fn writes(&self) -> u32 {
-        self.rate.unwrap_or((RATE / patience()).max(1))
+        self.rate.unwrap_or((DEFAULT_RATE / patience()).max(1))
     }
 
     /// Calls per second of each other client.
+    // RENAME: read_rate
     pub fn reads(&self) -> u32 {
         (self.writes() / 5).max(1)
     }
 
-    /// Size of a value.
+    // RENAME: effective_value_size
     pub fn value(&self) -> Size {
-        self.value_size.unwrap_or(VALUE)
+        self.value_size.unwrap_or(DEFAULT_VALUE_SIZE)
     }
 }

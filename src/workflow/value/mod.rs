@@ -1,20 +1,25 @@
 //! The values that can be written in a workflow file: plain types, units, selectors. They can only be read and displayed.
 
+mod bounds;
 mod cluster;
+mod duration;
 mod load;
 mod ordered_map;
+mod percent;
 mod residue;
 mod selector;
 mod size;
-mod unit;
+mod text_form;
 mod version;
 
+pub use bounds::{Comparable, Compare};
 pub use cluster::{ClusterSpec, Discovery, EtcdSpec, NodeVersion, Timeouts};
+pub use duration::Span;
 pub use load::Load;
 pub use ordered_map::{Named, Scalar};
+pub use percent::Percent;
 pub use residue::Residue;
 pub use selector::{Pick, Selector};
 pub use size::Size;
-pub(crate) use unit::as_text;
-pub use unit::{Comparable, Compare, Percent, Span};
+pub(crate) use text_form::as_text;
 pub use version::{Demand, When};

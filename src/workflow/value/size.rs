@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::unit::{Comparable, as_text};
+use super::{Comparable, as_text};
 
 /// A size with its unit: `512B`, `300Mi`, `1.5GiB`, `2GB`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,21 +72,22 @@ impl FromStr for Size {
 
     /// A part of a byte is rounded up, as Kubernetes does.
     fn from_str(text: &str) -> Result<Self, SizeError> {
-        let given = text.to_owned();
+        let original = text.to_owned();
         if text.contains(',') {
-            return Err(SizeError::Comma(given));
+            return Err(SizeError::Comma(original));
         }
 
         let text = text.trim().trim_start_matches('+');
         let unit = text.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
-        let Some((numerator, denominator)) = decimal(&text[..text.len() - unit.len()]) else {
-            return Err(SizeError::Number(given));
+        let number = &text[..text.len() - unit.len()];
+        let Some((numerator, denominator)) = parse_decimal(number) else {
+            return Err(SizeError::Number(original));
         };
         if unit.is_empty() {
-            return Err(SizeError::NoUnit(given));
+            return Err(SizeError::NoUnit(original));
         }
-        let Some(factor) = factor(unit.trim_start()) else {
-            return Err(SizeError::Unit(given));
+        let Some(factor) = bytes_per_unit(unit.trim_start()) else {
+            return Err(SizeError::Unit(original));
         };
 
         let bytes = numerator
@@ -95,23 +96,23 @@ impl FromStr for Size {
         bytes
             .and_then(|bytes| u64::try_from(bytes).ok())
             .map(Self)
-            .ok_or(SizeError::TooLarge(given))
+            .ok_or(SizeError::TooLarge(original))
     }
 }
 
 /// `1.25` as the fraction 125/100.
-fn decimal(number: &str) -> Option<(u128, u128)> {
+fn parse_decimal(number: &str) -> Option<(u128, u128)> {
     let (integer, places) = number.split_once('.').unwrap_or((number, ""));
     if places.len() > MAX_DECIMAL_PLACES {
         return None;
     }
-    Some((
-        format!("{integer}{places}").parse().ok()?,
-        10_u128.pow(u32::try_from(places.len()).ok()?),
-    ))
+
+    let numerator = format!("{integer}{places}").parse().ok()?;
+    let denominator = 10_u128.pow(u32::try_from(places.len()).ok()?);
+    Some((numerator, denominator))
 }
 
-fn factor(unit: &str) -> Option<u64> {
+fn bytes_per_unit(unit: &str) -> Option<u64> {
     if unit == "B" {
         return Some(1);
     }
@@ -140,8 +141,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_are_read_and_shown_with_their_unit() {
-        for (text, bytes, shown) in [
+    fn sizes_are_read_and_displayed_with_their_unit() {
+        for (text, bytes, displayed) in [
             ("0B", 0, "0B"),
             ("512B", 512, "512B"),
             ("300MiB", 300 << 20, "300MiB"),
@@ -154,7 +155,7 @@ mod tests {
             ("0.1Ki", 103, "103B"),
         ] {
             assert_eq!(text.parse(), Ok(Size(bytes)), "{text}");
-            assert_eq!(Size(bytes).to_string(), shown);
+            assert_eq!(Size(bytes).to_string(), displayed);
         }
     }
 
@@ -181,7 +182,7 @@ mod tests {
         #![proptest_config(crate::sys::arbitrary::seeded())]
 
         #[test]
-        fn a_size_that_is_shown_reads_as_at_most_a_tenth_less(bytes: u64) {
+        fn a_displayed_size_reads_as_at_most_a_tenth_less(bytes: u64) {
             let read: Size = Size(bytes).to_string().parse().expect("a size");
             prop_assert!(read.0 <= bytes && bytes - read.0 <= bytes / 10);
         }

@@ -7,41 +7,58 @@ use schemars::JsonSchema;
 use semver::{Version, VersionReq};
 use serde::{Deserialize, Serialize};
 
+use super::as_text;
+
+/// No minor version has had half as many patches.
+const MAX_PATCH: u64 = 200;
+
 /// A version constraint: `>=1.36`, `<3.6`, `>=1.34.4, <1.35`. A pre-release counts as its release.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: VersionConstraint
 pub struct Demand(VersionReq);
 
 impl Demand {
     /// Whether a version, with or without a leading `v`, matches. An invalid one never does.
-    pub fn met_by(&self, version: &str) -> bool {
-        let read = Version::parse(version.trim_start_matches('v'));
-        read.is_ok_and(|read| {
-            self.0
-                .matches(&Version::new(read.major, read.minor, read.patch))
-        })
+    // RENAME: matches
+    pub fn met_by(&self, text: &str) -> bool {
+        let Ok(version) = Version::parse(text.trim_start_matches('v')) else {
+            return false;
+        };
+        let release = Version::new(version.major, version.minor, version.patch);
+        self.0.matches(&release)
     }
 
     /// Whether any patch of a minor version such as `1.34` can match; `None` if this is not a minor version.
+    // RENAME: matches_any_patch_of
     pub fn allows(&self, minor: &str) -> Option<bool> {
         let first = Version::parse(&format!("{minor}.0")).ok()?;
-        let patch = |patch| Version::new(first.major, first.minor, patch);
-        // no minor version has had half as many patches
-        (first == patch(0)).then(|| (0..=200).any(|n| self.0.matches(&patch(n))))
+        if first != Version::new(first.major, first.minor, 0) {
+            return None;
+        }
+
+        let mut releases =
+            (0..=MAX_PATCH).map(|patch| Version::new(first.major, first.minor, patch));
+        Some(releases.any(|release| self.0.matches(&release)))
     }
 }
 
 impl FromStr for Demand {
     type Err = String;
+
     fn from_str(text: &str) -> Result<Self, String> {
-        let example = "write it as in '>=1.36', '<3.6' or '>=1.34.4, <1.35'";
+        let help = "write it as in '>=1.36', '<3.6' or '>=1.34.4, <1.35'";
         if !text.trim_start().starts_with(['<', '>', '=', '~', '^']) {
             return Err(format!(
-                "{text:?} is not a version constraint\nhelp: {example}"
+                "{text:?} is not a version constraint\nhelp: {help}"
             ));
         }
-        VersionReq::parse(&text.replace('v', ""))
-            .map(Self)
-            .map_err(|e| format!("{text:?} is not a version constraint ({e})\nhelp: {example}"))
+
+        match VersionReq::parse(&text.replace('v', "")) {
+            Ok(requirement) => Ok(Self(requirement)),
+            Err(error) => Err(format!(
+                "{text:?} is not a version constraint ({error})\nhelp: {help}"
+            )),
+        }
     }
 }
 
@@ -51,8 +68,8 @@ impl fmt::Display for Demand {
     }
 }
 
-super::unit::as_text!(
-    Demand,
+as_text!(
+    Demand as "Demand",
     "^\\s*(<|>|=|~|\\^)=?\\s*v?[0-9]+",
     "A version constraint: '>=1.36', '<3.6', '>=1.34.4, <1.35'"
 );
@@ -69,33 +86,38 @@ pub struct When {
 
 impl When {
     /// Why these versions do not match; `None` if they do. An unknown version never matches.
+    // RENAME: describe_mismatch
     pub fn unmet(&self, kubernetes: Option<&str>, etcd: Option<&str>) -> Option<String> {
-        [
-            ("kubernetes", &self.kubernetes, kubernetes),
-            ("etcd", &self.etcd, etcd),
-        ]
-        .into_iter()
-        .find_map(|(what, demand, version)| {
-            let demand = demand.as_ref()?;
-            match version {
-                None => Some(format!(
-                    "{what} {demand} is wanted, and its version is not known"
-                )),
-                Some(version) if demand.met_by(version) => None,
-                Some(version) => Some(format!("{what} {demand} is wanted, this is {version}")),
-            }
-        })
+        describe_unmet_constraint("kubernetes", self.kubernetes.as_ref(), kubernetes)
+            .or_else(|| describe_unmet_constraint("etcd", self.etcd.as_ref(), etcd))
+    }
+}
+
+fn describe_unmet_constraint(
+    program: &str,
+    constraint: Option<&Demand>,
+    version: Option<&str>,
+) -> Option<String> {
+    let constraint = constraint?;
+    match version {
+        Some(version) if constraint.met_by(version) => None,
+        Some(version) => Some(format!(
+            "{program} {constraint} is wanted, this is {version}"
+        )),
+        None => Some(format!(
+            "{program} {constraint} is wanted, and its version is not known"
+        )),
     }
 }
 
 impl fmt::Display for When {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let parts = [("kubernetes", &self.kubernetes), ("etcd", &self.etcd)];
-        let words: Vec<String> = parts
-            .into_iter()
-            .filter_map(|(what, d)| d.as_ref().map(|d| format!("{what} {d}")))
-            .collect();
-        f.write_str(&words.join(" and "))
+        match (&self.kubernetes, &self.etcd) {
+            (Some(kubernetes), Some(etcd)) => write!(f, "kubernetes {kubernetes} and etcd {etcd}"),
+            (Some(kubernetes), None) => write!(f, "kubernetes {kubernetes}"),
+            (None, Some(etcd)) => write!(f, "etcd {etcd}"),
+            (None, None) => Ok(()),
+        }
     }
 }
 
@@ -104,8 +126,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn demands_are_met_as_people_read_them() {
-        for (demand, version, met) in [
+    fn constraints_are_met_as_people_read_them() {
+        for (constraint, version, met) in [
             (">=1.36", "v1.36.3", true),
             (">=1.36", "v1.35.9", false),
             (">=1.36", "v1.37.0-rc.1", true),
@@ -114,9 +136,12 @@ mod tests {
             (">=1.34.4, <1.35", "v1.35.0", false),
         ] {
             assert_eq!(
-                demand.parse::<Demand>().expect(demand).met_by(version),
+                constraint
+                    .parse::<Demand>()
+                    .expect(constraint)
+                    .met_by(version),
                 met,
-                "{demand} {version}"
+                "{constraint} {version}"
             );
         }
         for text in ["1.36", "", "newest", ">=x"] {
@@ -125,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_known_meets_no_demand() {
+    fn an_unknown_version_meets_no_constraint() {
         let when = When {
             kubernetes: ">=1.36".parse().ok(),
             etcd: None,
@@ -138,12 +163,23 @@ mod tests {
         #![proptest_config(crate::sys::arbitrary::seeded())]
 
         #[test]
-        fn versions_compare_as_numbers(bound in (8..12_u8, 8..12_u8), version in (8..12_u8, 8..12_u8), suffix in "(-rc\\.1)?(\\+abc)?") {
+        fn versions_compare_as_numbers(
+            bound in (8..12_u8, 8..12_u8),
+            version in (8..12_u8, 8..12_u8),
+            suffix in "(-rc\\.1)?(\\+abc)?",
+        ) {
             let text = format!("v1.{}.{}{suffix}", version.0, version.1);
-            for (operator, expected) in [("<", version < bound), (">=", version >= bound), ("=", version == bound)] {
-                let demand: Demand = format!("{operator}v1.{}.{}", bound.0, bound.1).parse().expect("a constraint");
-                assert_eq!(demand.met_by(&text), expected, "{demand}");
-                assert_eq!(demand.to_string().parse(), Ok(demand));
+            let comparisons = [
+                ("<", version < bound),
+                (">=", version >= bound),
+                ("=", version == bound),
+            ];
+            for (operator, expected) in comparisons {
+                let constraint: Demand = format!("{operator}v1.{}.{}", bound.0, bound.1)
+                    .parse()
+                    .expect("a constraint");
+                assert_eq!(constraint.met_by(&text), expected, "{constraint}");
+                assert_eq!(constraint.to_string().parse(), Ok(constraint));
             }
         }
     }

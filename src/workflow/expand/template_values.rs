@@ -1,0 +1,49 @@
+//! The values that templates can use.
+
+use std::collections::BTreeMap;
+
+use super::Labels;
+use super::references::Namespace;
+
+#[derive(Clone, Debug, Default)]
+// RENAME: TemplateValues
+pub(crate) struct Values {
+    pub(crate) vars: BTreeMap<String, String>,
+    pub(crate) env: BTreeMap<String, String>,
+    /// Looks up versions for `resolve`.
+    pub(crate) labels: Labels,
+    // RENAME: unknown_names
+    pub(crate) unknown: Unknown,
+}
+
+impl Values {
+    pub(super) fn in_namespace(&self, namespace: Namespace) -> &BTreeMap<String, String> {
+        match namespace {
+            Namespace::Vars => &self.vars,
+            Namespace::Env => &self.env,
+        }
+    }
+
+    pub(super) fn in_namespace_mut(
+        &mut self,
+        namespace: Namespace,
+    ) -> &mut BTreeMap<String, String> {
+        match namespace {
+            Namespace::Vars => &mut self.vars,
+            Namespace::Env => &mut self.env,
+        }
+    }
+}
+
+/// When an unknown name is an error.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+// RENAME: UnknownNames
+pub(crate) enum Unknown {
+    /// Anywhere in the text.
+    #[default]
+    // RENAME: RejectAlways
+    Everywhere,
+    /// Like Go's `missingkey=error`: it may appear in a branch that is not taken.
+    // RENAME: RejectIfEvaluated
+    WhereAsked,
+}

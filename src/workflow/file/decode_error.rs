@@ -1,0 +1,199 @@
+//! Errors that serde finds in a tree, in plain words and with advice.
+
+use std::fmt;
+
+use serde::de::{self, Expected, Unexpected};
+use thiserror::Error;
+
+use super::{Entry, Node, Place, Problem, suggestion};
+
+/// Keys that are often not indented far enough, with the keys that they belong to.
+const PARENT_KEYS: [(&str, &str); 22] = [
+    ("nodes", "join, exec, wait, restart or reset"),
+    ("order", "join or scale"),
+    ("inFlight", "join"),
+    ("jitter", "join"),
+    ("command", "exec"),
+    ("script", "exec"),
+    ("output", "exec"),
+    ("exitCode", "exec"),
+    ("from", "copy"),
+    ("to", "copy"),
+    ("time", "wait"),
+    ("until", "wait"),
+    ("within", "wait"),
+    ("tasks", "group"),
+    ("keepGoing", "group"),
+    ("controlPlanes", "cluster, or scale in a task"),
+    ("workers", "cluster, or scale in a task"),
+    ("members", "expect"),
+    ("promotion", "expect"),
+    ("voters", "members"),
+    ("learners", "members"),
+    ("ready", "nodes in expect"),
+];
+
+/// Separates the help text in an error of a type, as in `no unit\nhelp: write it as in 20s`: serde only passes on one text.
+const HELP_SEPARATOR: &str = "\nhelp: ";
+
+#[derive(Debug, Error)]
+#[error("{message}")]
+pub(super) struct DecodeError {
+    pub(super) message: String,
+    help: Option<String>,
+    /// Unset until the error passes the node that it is about.
+    position: Option<Place>,
+    /// The id of that node, which has to be removed so that the rest can be read.
+    pub(super) node_id: Option<usize>,
+    pub(super) missing_key: Option<&'static str>,
+    is_reported: bool,
+}
+
+impl DecodeError {
+    pub(super) fn new(message: impl Into<String>) -> Self {
+        Self {
+            message: message.into(),
+            help: None,
+            position: None,
+            node_id: None,
+            missing_key: None,
+            is_reported: false,
+        }
+    }
+
+    /// An error whose cause was reported before.
+    pub(super) fn already_reported() -> Self {
+        Self {
+            is_reported: true,
+            ..Self::new("")
+        }
+    }
+
+    pub(super) fn for_missing_key(key: &'static str, message: String) -> Self {
+        Self {
+            missing_key: Some(key),
+            ..Self::new(message)
+        }
+    }
+
+    pub(super) fn for_unknown_key(key: &str, known: &[&'static str]) -> Self {
+        Self::new(format!("unknown key `{key}`")).with_help(advise_on_unknown_key(key, known))
+    }
+
+    pub(super) fn with_help(mut self, help: impl Into<String>) -> Self {
+        self.help = Some(help.into());
+        self
+    }
+
+    pub(super) fn at_node(self, node: &Node) -> Self {
+        self.locate(node, node.place)
+    }
+
+    pub(super) fn at_key(self, entry: &Entry) -> Self {
+        self.locate(&entry.node, entry.at)
+    }
+
+    /// `None` if it is reported already.
+    pub(super) fn into_problem(self) -> Option<Problem> {
+        if self.is_reported {
+            return None;
+        }
+        Some(Problem {
+            place: self.position,
+            what: self.message,
+            help: self.help,
+        })
+    }
+
+    /// Sets the position, if none is set yet: the first node that the error passes is the one that it is about.
+    fn locate(mut self, node: &Node, position: Place) -> Self {
+        if self.position.is_none() {
+            self.position = Some(position);
+            self.node_id = Some(node.id);
+        }
+        self
+    }
+
+    fn mismatch(expected: &dyn Expected, found: &str) -> Self {
+        let expected = expected.to_string();
+        Self::new(format!(
+            "expected {}, found {found}",
+            in_plain_words(&expected)
+        ))
+    }
+}
+
+impl de::Error for DecodeError {
+    fn custom<T: fmt::Display>(error: T) -> Self {
+        let text = error.to_string();
+        match text.split_once(HELP_SEPARATOR) {
+            Some((message, help)) => Self::new(message).with_help(help),
+            None => Self::new(text),
+        }
+    }
+
+    fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
+        let found = match found {
+            Unexpected::Map => "a map",
+            Unexpected::Seq => "a list",
+            Unexpected::Str(text) => &format!("{text:?}"),
+            Unexpected::Unit => "nothing",
+            Unexpected::UnitVariant => "a single word",
+            _ => "something else",
+        };
+        Self::mismatch(expected, found)
+    }
+
+    fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
+        let found = match found {
+            Unexpected::Unsigned(number) => number.to_string(),
+            other => other.to_string(),
+        };
+        Self::mismatch(expected, &found)
+    }
+
+    fn unknown_field(field: &str, known: &'static [&'static str]) -> Self {
+        Self::for_unknown_key(field, known)
+    }
+
+    fn unknown_variant(variant: &str, known: &'static [&'static str]) -> Self {
+        let valid_values = format!("valid values: {}", known.join(", "));
+        let help = match suggestion(variant, known.iter().copied()) {
+            Some(meant) => format!("did you mean {meant:?}? {valid_values}"),
+            None => valid_values,
+        };
+        Self::new(format!("{variant:?} is not a valid value")).with_help(help)
+    }
+
+    fn missing_field(field: &'static str) -> Self {
+        Self::for_missing_key(field, format!("the key `{field}` is missing"))
+    }
+}
+
+fn advise_on_unknown_key(key: &str, known: &[&'static str]) -> String {
+    if matches!(key, "args" | "dir") {
+        format!("`{key}` belongs to `cmd`")
+    } else if key == "import" {
+        "import tasks in the file's own list, not in a group".into()
+    } else if key.contains("{{") {
+        "a key cannot be a template, only a value can".into()
+    } else if let Some(meant) = suggestion(key, known.iter().copied()) {
+        format!("did you mean `{meant}`?")
+    } else if let Some((_, parents)) = PARENT_KEYS.iter().find(|(child, _)| *child == key) {
+        format!("`{key}` is a key of {parents}: indent it below that")
+    } else {
+        format!("valid keys: {}", known.join(", "))
+    }
+}
+
+/// Translates serde's terms for what it expects.
+fn in_plain_words(expected: &str) -> &str {
+    match expected {
+        "a sequence" => "a list",
+        "a string" => "a text",
+        "newtype variant" => "a map with this key",
+        _ if expected.starts_with("struct ") => "a map",
+        _ if expected.starts_with("a nonzero u") => "a whole number, 1 or more",
+        _ => expected,
+    }
+}

@@ -1,0 +1,381 @@
+//! Builds the tree from the events of the YAML parser.
+
+use std::collections::HashMap;
+use std::ops::Range;
+
+use granit_parser::{Event, Parser, Span};
+
+use super::advice::explain_syntax_error;
+use super::tree::TreeSize;
+use super::{Dialect, Entry, Node, Place, Problem, Style, Text, Value, yaml11_key};
+use crate::workflow::limits::{DEPTH_LIMIT, MAX_PROBLEMS};
+
+/// The parser's anchor id for a value without an anchor.
+const NO_ANCHOR: usize = 0;
+
+/// A parsed document whose keys are not interpreted yet: the dialect may depend on its content.
+pub(crate) struct Document {
+    /// Its values, with literal keys.
+    // RENAME: raw_root
+    pub(crate) raw: Node,
+    problems: Vec<Problem>,
+    /// Errors that only apply to YAML 1.2.
+    yaml12_problems: Vec<Problem>,
+}
+
+impl Document {
+    /// The values in a dialect. Errors are added to `problems`. `text` is the parsed text.
+    // RENAME: into_tree
+    pub(crate) fn read_as(self, dialect: Dialect, text: &str, problems: &mut Vec<Problem>) -> Node {
+        problems.extend(self.problems);
+        if dialect == Dialect::Yaml12 {
+            problems.extend(self.yaml12_problems);
+        }
+
+        let mut root = self.raw;
+        KeyInterpreter {
+            dialect,
+            text,
+            problems,
+        }
+        .visit(&mut root);
+        root
+    }
+}
+
+/// Gives keys the meaning that they have in a dialect, and removes invalid ones and duplicates.
+struct KeyInterpreter<'a> {
+    dialect: Dialect,
+    text: &'a str,
+    problems: &'a mut Vec<Problem>,
+}
+
+impl KeyInterpreter<'_> {
+    fn visit(&mut self, node: &mut Node) {
+        match &mut node.value {
+            Value::Scalar(_) => {}
+            Value::List(items) => {
+                for item in items {
+                    self.visit(item);
+                }
+            }
+            Value::Map(entries) => self.visit_map(entries),
+        }
+    }
+
+    fn visit_map(&mut self, entries: &mut Vec<Entry>) {
+        let mut first_positions: HashMap<String, Place> = HashMap::new();
+        for mut entry in std::mem::take(entries) {
+            self.visit(&mut entry.node);
+
+            if let Err(problem) = self.interpret_key(&mut entry) {
+                self.problems.push(problem);
+            } else if let Some(first) = first_positions.get(&entry.key) {
+                self.report_duplicate(&entry, *first);
+            } else {
+                first_positions.insert(entry.key.clone(), entry.at);
+                entries.push(entry);
+            }
+        }
+    }
+
+    fn interpret_key(&self, entry: &mut Entry) -> Result<(), Problem> {
+        if !entry.is_key_plain {
+            return Ok(());
+        }
+
+        match self.dialect {
+            Dialect::Yaml12 if entry.key == "<<" => {
+                let problem = Problem::at(entry.at, "merge keys are not supported");
+                Err(problem.help("write the keys out, or let an alias stand for a whole value"))
+            }
+            Dialect::Yaml12 => Ok(()),
+            Dialect::Yaml11 => {
+                let Some(key) = yaml11_key(&entry.key) else {
+                    let problem = Problem::at(entry.at, "this cannot be a key");
+                    return Err(problem.help("put it into quotes if it is a name"));
+                };
+                entry.key = key;
+                Ok(())
+            }
+        }
+    }
+
+    fn report_duplicate(&mut self, entry: &Entry, first: Place) {
+        // finding the line takes time in a large file
+        if self.problems.len() >= MAX_PROBLEMS {
+            return;
+        }
+
+        let message = format!(
+            "the key `{}` already exists in line {}",
+            entry.key,
+            first.line_in(self.text)
+        );
+        self.problems
+            .push(Problem::at(entry.at, message).help("remove one of them"));
+    }
+}
+
+/// Parses the first document of a text, and adds its size to `total_size`.
+///
+/// # Errors
+/// Errors that prevent reading the text.
+pub(super) fn parse_document(
+    file: usize,
+    text: &str,
+    first_node_id: usize,
+    total_size: &mut TreeSize,
+) -> Result<Document, Problem> {
+    let mut builder = TreeBuilder {
+        file,
+        text,
+        last_node_id: first_node_id,
+        total_size,
+        cached_line: 0..0,
+        open_collections: Vec::new(),
+        anchors: HashMap::new(),
+        root: None,
+        problems: Vec::new(),
+        yaml12_problems: Vec::new(),
+    };
+
+    let mut has_document = false;
+    for result in Parser::new_from_str(text) {
+        let (event, span) = result.map_err(|error| {
+            let offset = error.marker().byte_offset().unwrap_or(0).min(text.len());
+            explain_syntax_error(&error.info(), Place::at_offset(file, offset), text)
+        })?;
+        let position = builder.position_of(&span);
+
+        if let Event::DocumentStart(..) = event {
+            if has_document {
+                builder.report_second_document(position);
+                break;
+            }
+            has_document = true;
+        }
+        builder.add_event(event, position)?;
+    }
+
+    builder.finish()
+}
+
+struct TreeBuilder<'a> {
+    file: usize,
+    text: &'a str,
+    last_node_id: usize,
+    /// Of this file and the earlier ones.
+    total_size: &'a mut TreeSize,
+    /// From a recent position to the end of its line. A file in JSON may be one long line.
+    cached_line: Range<usize>,
+    /// Each is inside the one before it.
+    open_collections: Vec<OpenCollection>,
+    anchors: HashMap<usize, Node>,
+    root: Option<Node>,
+    problems: Vec<Problem>,
+    yaml12_problems: Vec<Problem>,
+}
+
+/// A list or map whose end has not been parsed yet.
+struct OpenCollection {
+    node: Node,
+    anchor: usize,
+    /// In a map: the key whose value is parsed next.
+    pending_key: Option<(Text, Place)>,
+}
+
+impl TreeBuilder<'_> {
+    /// A collection's span may be empty or very long, so a position is always a part of the span's first line.
+    fn position_of(&mut self, span: &Span) -> Place {
+        let start = span.start.byte_offset().unwrap_or(0).min(self.text.len());
+        let line_end = self.line_end_after(start);
+
+        let mut end = span.end.byte_offset().unwrap_or(0).clamp(start, line_end);
+        if end == start {
+            end = start + self.text[start..line_end].trim_end().len();
+        }
+        Place {
+            file: self.file,
+            start,
+            end,
+        }
+    }
+
+    fn line_end_after(&mut self, offset: usize) -> usize {
+        if !self.cached_line.contains(&offset) {
+            let rest = &self.text[offset..];
+            let length = rest.find('\n').unwrap_or(rest.len());
+            self.cached_line = offset..offset + length;
+        }
+        self.cached_line.end
+    }
+
+    fn add_event(&mut self, event: Event<'_>, position: Place) -> Result<(), Problem> {
+        match event {
+            Event::Scalar(text, style, anchor, tag) => {
+                let has_str_tag = tag.as_ref().is_some_and(|tag| tag.suffix() == "str");
+                if tag.is_some() {
+                    self.report_tag(position, has_str_tag);
+                }
+
+                let is_plain = style == granit_parser::ScalarStyle::Plain && !has_str_tag;
+                let scalar = Text {
+                    text: text.into_owned(),
+                    style: if is_plain {
+                        Style::Plain
+                    } else {
+                        Style::Quoted
+                    },
+                };
+                let node = self.new_node(position, Value::Scalar(scalar))?;
+                self.attach(node, anchor)
+            }
+            Event::Alias(anchor) => self.add_alias(anchor, position),
+            Event::SequenceStart(_, anchor, _) => {
+                self.open_collection(position, Value::List(Vec::new()), anchor)
+            }
+            Event::MappingStart(_, anchor, _) => {
+                self.open_collection(position, Value::Map(Vec::new()), anchor)
+            }
+            Event::SequenceEnd | Event::MappingEnd => match self.open_collections.pop() {
+                Some(collection) => self.attach(collection.node, collection.anchor),
+                None => Err(Problem::at(position, "an end without a beginning")),
+            },
+            // Markers of the stream and of documents; comments, anchors and aliases without a value are not requested from the parser.
+            _ => Ok(()),
+        }
+    }
+
+    /// kinder's files may have the tag `!!str`.
+    fn report_tag(&mut self, position: Place, is_str_tag: bool) {
+        let problem = Problem::at(position, "tags are not supported")
+            .help("remove the !tag: the type of a value follows from its key");
+        if is_str_tag {
+            self.yaml12_problems.push(problem);
+        } else {
+            self.problems.push(problem);
+        }
+    }
+
+    fn report_second_document(&mut self, position: Place) {
+        if has_content(&self.text[position.start..]) {
+            let problem = Problem::at(position, "a second document begins here")
+                .help("a workflow file has one document; move the other one to its own file");
+            self.yaml12_problems.push(problem);
+        }
+    }
+
+    fn add_alias(&mut self, anchor: usize, position: Place) -> Result<(), Problem> {
+        let Some(original) = self.anchors.get(&anchor) else {
+            return Err(Problem::at(
+                position,
+                "an alias cannot be used inside the value that it refers to",
+            ));
+        };
+        self.total_size.add(original.amount());
+        self.total_size.check_limits(position)?;
+
+        let copy = Node {
+            place: position,
+            ..original.clone()
+        };
+        self.attach(copy, NO_ANCHOR)
+    }
+
+    fn open_collection(
+        &mut self,
+        position: Place,
+        value: Value,
+        anchor: usize,
+    ) -> Result<(), Problem> {
+        DEPTH_LIMIT.check(self.open_collections.len() + 1, position)?;
+        let node = self.new_node(position, value)?;
+        self.open_collections.push(OpenCollection {
+            node,
+            anchor,
+            pending_key: None,
+        });
+        Ok(())
+    }
+
+    fn new_node(&mut self, position: Place, value: Value) -> Result<Node, Problem> {
+        self.last_node_id += 1;
+        self.total_size.values += 1;
+        self.total_size.check_limits(position)?;
+        Ok(Node {
+            id: self.last_node_id,
+            place: position,
+            value,
+        })
+    }
+
+    /// Adds a complete value to the innermost open collection, or makes it the root.
+    fn attach(&mut self, node: Node, anchor: usize) -> Result<(), Problem> {
+        if anchor != NO_ANCHOR {
+            self.total_size.add(node.amount());
+            self.total_size.check_limits(node.place)?;
+            self.anchors.insert(anchor, node.clone());
+        }
+
+        let Some(parent) = self.open_collections.last_mut() else {
+            self.root = Some(node);
+            return Ok(());
+        };
+        parent.push(node, self.text)
+    }
+
+    fn finish(self) -> Result<Document, Problem> {
+        let Some(root) = self.root else {
+            return Err(Problem::at(
+                Place::start_of_file(self.file),
+                "the file has no content",
+            ));
+        };
+        Ok(Document {
+            raw: root,
+            problems: self.problems,
+            yaml12_problems: self.yaml12_problems,
+        })
+    }
+}
+
+impl OpenCollection {
+    /// Adds an item to a list; to a map, keys and values in turn. `text` is that of the file.
+    fn push(&mut self, node: Node, text: &str) -> Result<(), Problem> {
+        match (&mut self.node.value, self.pending_key.take()) {
+            (Value::List(items), _) => items.push(node),
+            (Value::Map(entries), Some((key, key_position))) => entries.push(Entry {
+                key: key.text,
+                is_key_plain: key.style == Style::Plain,
+                at: key_position,
+                node,
+            }),
+            (Value::Map(_), None) => match node.value {
+                Value::Scalar(key) => self.pending_key = Some((key, node.place)),
+                Value::List(_) | Value::Map(_) => return Err(collection_as_key(node.place, text)),
+            },
+            (Value::Scalar(_), _) => {}
+        }
+        Ok(())
+    }
+}
+
+/// The error for a key that is a list or a map, which is how YAML reads a template without quotes.
+fn collection_as_key(position: Place, text: &str) -> Problem {
+    let (before, rest) = text.split_at(position.start);
+    if before.ends_with('{') || rest.starts_with("{{") {
+        Problem::at(position, "this reads as a map in a map")
+            .help("a template needs quotes: \"{{ .vars.NAME }}\"")
+    } else {
+        Problem::at(position, "a key must be a word, this is a list or a map")
+    }
+}
+
+/// Whether a text has more than markers of documents and comments.
+fn has_content(text: &str) -> bool {
+    text.lines().any(|line| {
+        let without_comment = line.split('#').next().unwrap_or_default();
+        !matches!(without_comment.trim(), "" | "---" | "...")
+    })
+}

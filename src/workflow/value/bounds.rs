@@ -1,0 +1,165 @@
+//! Limits on a value.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::marker::PhantomData;
+use std::str::FromStr;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{self, Deserializer, MapAccess, Visitor};
+use serde::{Deserialize, Serialize};
+
+/// A value that can be limited.
+pub trait Comparable: FromStr + PartialOrd + Copy {
+    /// What follows "expected" in the error for a text that is no such value.
+    // RENAME: DESCRIPTION
+    const WANTED: &str;
+}
+
+impl Comparable for usize {
+    const WANTED: &str = "a whole number";
+}
+
+/// Limits on a value: `3` for exactly this value, or any of `equals`, `min` and `max`. `min` and `max` are inclusive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+// RENAME: Bounds
+pub struct Compare<T> {
+    pub equals: Option<T>,
+    pub min: Option<T>,
+    pub max: Option<T>,
+}
+
+impl<T> Compare<T> {
+    // RENAME: exactly
+    pub fn just(value: T) -> Self {
+        Self {
+            equals: Some(value),
+            min: None,
+            max: None,
+        }
+    }
+}
+
+impl<T: Comparable> Compare<T> {
+    // RENAME: contains
+    pub fn holds(&self, value: T) -> bool {
+        self.equals.is_none_or(|equals| value == equals)
+            && self.min.is_none_or(|min| value >= min)
+            && self.max.is_none_or(|max| value <= max)
+    }
+
+    /// Why these limits are invalid, if they are.
+    // RENAME: invalid_reason
+    pub fn wrong(&self) -> Option<&'static str> {
+        match (self.equals, self.min, self.max) {
+            (None, None, None) => Some("it sets no limit; add equals, min or max"),
+            (Some(_), Some(_), _) | (Some(_), _, Some(_)) => {
+                Some("equals cannot be combined with min or max")
+            }
+            (None, Some(min), Some(max)) if min > max => Some("min is larger than max"),
+            _ => None,
+        }
+    }
+}
+
+impl<T: fmt::Display> fmt::Display for Compare<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.equals, &self.min, &self.max) {
+            (Some(equals), ..) => write!(f, "{equals}"),
+            (None, Some(min), Some(max)) => write!(f, "{min} to {max}"),
+            (None, Some(min), None) => write!(f, "at least {min}"),
+            (None, None, Some(max)) => write!(f, "at most {max}"),
+            (None, None, None) => f.write_str("anything"),
+        }
+    }
+}
+
+impl<'de, T: Comparable + Deserialize<'de>> Deserialize<'de> for Compare<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(BoundsVisitor(PhantomData))
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct BoundsMap<T> {
+    equals: Option<T>,
+    min: Option<T>,
+    max: Option<T>,
+}
+
+/// Accepts a single value or a map.
+struct BoundsVisitor<T>(PhantomData<T>);
+
+impl<'de, T: Comparable + Deserialize<'de>> Visitor<'de> for BoundsVisitor<T> {
+    type Value = Compare<T>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a value, or a map of equals, min and max")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Self::Value, E> {
+        match text.parse() {
+            Ok(value) => Ok(Compare::just(value)),
+            Err(_) => Err(E::custom(format!("expected {}, found {text:?}", T::WANTED))),
+        }
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Self::Value, A::Error> {
+        let BoundsMap { equals, min, max } =
+            BoundsMap::deserialize(MapAccessDeserializer::new(map))?;
+        Ok(Compare { equals, min, max })
+    }
+}
+
+impl<T: JsonSchema> JsonSchema for Compare<T> {
+    fn schema_name() -> Cow<'static, str> {
+        format!("Compare_{}", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let value = generator.subschema_for::<T>();
+        json_schema!({
+            "description": "A value, or any of equals, min and max, all included",
+            "anyOf": [
+                value,
+                {
+                    "type": "object",
+                    "additionalProperties": false,
+                    "minProperties": 1,
+                    "properties": {"equals": value, "min": value, "max": value},
+                },
+            ],
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn bounds(equals: Option<usize>, min: Option<usize>, max: Option<usize>) -> Compare<usize> {
+        Compare { equals, min, max }
+    }
+
+    #[test]
+    fn bounds_are_inclusive() {
+        let range = bounds(None, Some(1), Some(3));
+        assert!(range.holds(1));
+        assert!(range.holds(3));
+        assert!(!range.holds(4));
+
+        let exact = bounds(Some(2), None, None);
+        assert!(exact.holds(2));
+        assert!(!exact.holds(3));
+    }
+
+    #[test]
+    fn empty_and_contradictory_bounds_are_invalid() {
+        assert!(bounds(None, None, None).wrong().is_some());
+        assert!(bounds(Some(1), Some(1), None).wrong().is_some());
+        assert!(bounds(None, Some(4), Some(3)).wrong().is_some());
+        assert!(bounds(None, Some(3), Some(3)).wrong().is_none());
+    }
+}

@@ -1,0 +1,130 @@
+//! Durations. Numbers without a unit are refused: `20` could mean anything.
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use super::{Comparable, as_text};
+use crate::sys::clock::human;
+
+const UNIT_HELP: &str = "write it with its unit, as in 500ms, 20s, 5m or 1h30m";
+
+/// A duration with its unit: `500ms`, `20s`, `5m`, `1h30m`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+// RENAME: DurationSpec
+pub struct Span(pub Duration);
+
+impl fmt::Display for Span {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&human(self.0))
+    }
+}
+
+impl FromStr for Span {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text.parse::<f64>().is_ok_and(f64::is_finite) {
+            return Err(format!(
+                "the duration {text:?} has no unit\nhelp: {UNIT_HELP}"
+            ));
+        }
+        if may_group_digits(text) {
+            return Err(format!(
+                "the duration {text:?} has a comma, which can mean two things\nhelp: write it as in 1500ms or 1.5s"
+            ));
+        }
+
+        let Ok(signed) = text.parse::<jiff::SignedDuration>() else {
+            return Err(format!("{text:?} is not a duration\nhelp: {UNIT_HELP}"));
+        };
+        let Ok(duration) = Duration::try_from(signed) else {
+            return Err(format!(
+                "the duration {text:?} is negative\nhelp: {UNIT_HELP}"
+            ));
+        };
+        Ok(Self(duration))
+    }
+}
+
+/// Whether there is a comma between a digit and three more. It separates thousands in some languages, and decimals in others.
+fn may_group_digits(text: &str) -> bool {
+    text.as_bytes().windows(5).any(|window| match window {
+        [before, b',', after @ ..] => {
+            before.is_ascii_digit() && after.iter().all(u8::is_ascii_digit)
+        }
+        _ => false,
+    })
+}
+
+as_text!(
+    Span as "Span",
+    r"^\s*([0-9.]+\s*[a-zµ]+\s*)+$",
+    "A length of time with its unit: 500ms, 20s, 5m, 1h30m"
+);
+
+impl Comparable for Span {
+    const WANTED: &str = "a duration such as 20s";
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_unit_is_required() {
+        for (text, ms) in [
+            ("500ms", 500),
+            ("20s", 20_000),
+            ("5m", 300_000),
+            ("1h30m", 5_400_000),
+            ("1m30s", 90_000),
+        ] {
+            assert_eq!(text.parse(), Ok(Span(Duration::from_millis(ms))), "{text}");
+        }
+        for text in ["20", "1.5", "", "soon", "-5s"] {
+            assert!(text.parse::<Span>().is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_comma_before_three_digits_may_separate_thousands() {
+        for text in ["1,500ms", "1,000s", "1m 12,345ms"] {
+            let error = text.parse::<Span>().expect_err(text);
+            assert!(error.contains("comma"), "{error}");
+        }
+        for (text, ms) in [("1,5s", 1_500), ("1m, 500ms", 60_500)] {
+            assert_eq!(text.parse(), Ok(Span(Duration::from_millis(ms))), "{text}");
+        }
+    }
+
+    proptest::proptest! {
+        #![proptest_config(crate::sys::arbitrary::seeded())]
+
+        #[test]
+        fn a_duration_is_the_sum_of_its_parts(
+            hours in 0..99_u64,
+            minutes in 0..99_u64,
+            millis in 0..99_999_u64,
+        ) {
+            let expected = Duration::from_hours(hours)
+                + Duration::from_mins(minutes)
+                + Duration::from_millis(millis);
+            assert_eq!(format!("{hours}h{minutes}m{millis}ms").parse(), Ok(Span(expected)));
+            let with_fraction = format!("{hours}h {minutes}m {}.{:03}s", millis / 1000, millis % 1000);
+            assert_eq!(with_fraction.parse(), Ok(Span(expected)));
+        }
+
+        #[test]
+        fn a_displayed_duration_reads_as_less_than_a_second_from_it(millis in 0..10_000_000_u64) {
+            let duration = Duration::from_millis(millis);
+            let read: Span = Span(duration).to_string().parse().expect("a duration");
+            assert!(read.0.abs_diff(duration) < Duration::from_secs(1));
+        }
+
+        #[test]
+        fn a_duration_with_grouped_digits_or_without_a_unit_is_refused(text in "[0-9]{1,3}(,[0-9]{3})+(ms|s|m)|[0-9]{1,9}(\\.[0-9]+)?") {
+            assert!(text.parse::<Span>().is_err());
+        }
+    }
+}

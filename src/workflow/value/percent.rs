@@ -1,0 +1,38 @@
+//! Percentages.
+
+use std::fmt;
+use std::str::FromStr;
+
+use super::{Comparable, as_text};
+
+/// `150%` is one and a half times as much.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Percent(pub u64);
+
+impl fmt::Display for Percent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}%", self.0)
+    }
+}
+
+impl FromStr for Percent {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if let Some(number) = text.trim().strip_suffix('%')
+            && let Ok(percent) = number.trim().parse()
+        {
+            Ok(Self(percent))
+        } else {
+            Err(format!(
+                "{text:?} is not a percentage\nhelp: write it as in 150%"
+            ))
+        }
+    }
+}
+
+as_text!(Percent, r"^\s*[0-9]+\s*%$", "Parts of a hundred: 150%");
+
+impl Comparable for Percent {
+    const WANTED: &str = "a percentage such as 150%";
+}
