@@ -21,7 +21,9 @@ pub(crate) enum SkipReason {
 
 /// The skipped lines of one file, grouped by the kind of reason, so that a large file gives few warnings.
 #[derive(Debug, Default)]
-pub(crate) struct SkippedLines(Vec<Group>);
+pub(crate) struct SkippedLines {
+    groups: Vec<Group>,
+}
 
 #[derive(Debug)]
 struct Group {
@@ -34,17 +36,17 @@ struct Group {
 impl SkippedLines {
     /// A line may hold several rounds, and counts once.
     pub(crate) fn add(&mut self, line: usize, reason: SkipReason) {
-        match self
-            .0
+        let existing = self
+            .groups
             .iter_mut()
-            .find(|group| discriminant(&group.first_reason) == discriminant(&reason))
-        {
+            .find(|group| discriminant(&group.first_reason) == discriminant(&reason));
+        match existing {
             Some(group) if group.last_line == line => {}
             Some(group) => {
                 group.last_line = line;
                 group.count += 1;
             }
-            None => self.0.push(Group {
+            None => self.groups.push(Group {
                 first_reason: reason,
                 first_line: line,
                 last_line: line,
@@ -54,26 +56,26 @@ impl SkippedLines {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.groups.is_empty()
     }
 
     /// For a file without a round: what is wrong with its first invalid line. `None` if it may be a ledger all the same.
-    pub(crate) fn why_not_a_ledger(&self) -> Option<String> {
-        if self
-            .0
-            .iter()
-            .any(|group| matches!(group.first_reason, SkipReason::NewerFormat))
-        {
-            return None;
+    pub(crate) fn first_invalid_line(&self) -> Option<String> {
+        let mut description = None;
+        for group in &self.groups {
+            match &group.first_reason {
+                SkipReason::NewerFormat => return None,
+                SkipReason::Invalid { cause } => {
+                    description = Some(format!("line {}: {cause}", group.first_line));
+                }
+                _ => {}
+            }
         }
-        self.0.iter().find_map(|group| match &group.first_reason {
-            SkipReason::Invalid { cause } => Some(format!("line {}: {cause}", group.first_line)),
-            _ => None,
-        })
+        description
     }
 
     pub(crate) fn warnings(&self, file: &Path) -> Vec<String> {
-        self.0
+        self.groups
             .iter()
             .map(|group| {
                 format!(

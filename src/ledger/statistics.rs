@@ -9,12 +9,14 @@ use crate::event::Work;
 use crate::state::{Case, CaseEnd, State};
 use crate::sys::clock::human;
 
-/// Confidence level of the bound.
-const SURE: f64 = 0.95;
+const CONFIDENCE: f64 = 0.95;
+/// Each step halves the interval; this many exhaust the precision of a float.
+const BISECTION_STEPS: usize = 60;
 
 /// The result of a round, the worst last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
+// RENAME: RoundOutcome
 pub(crate) enum Outcome {
     Passed,
     /// Something could not be observed, or the machine was too busy.
@@ -24,6 +26,7 @@ pub(crate) enum Outcome {
 
 impl Outcome {
     /// `None` if a signal stopped it, because then it does not count.
+    // RENAME: from_case
     pub(crate) fn of(case: &Case) -> Option<Self> {
         match case.end() {
             CaseEnd::Passed | CaseEnd::Left => Some(Self::Passed),
@@ -36,144 +39,154 @@ impl Outcome {
 
 /// Counted rounds of one case.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
-    pub(crate) passed: usize,
-    pub(crate) failed: usize,
-    pub(crate) inconclusive: usize,
-    /// Times of all joins in rounds that passed.
-    joins: Vec<Duration>,
+pub(super) struct Tally {
+    passed: usize,
+    pub(super) failed: usize,
+    pub(super) inconclusive: usize,
+    /// The time of all joins, in each round that passed.
+    join_times: Vec<Duration>,
 }
 
 impl Tally {
-    pub(crate) fn add(&mut self, outcome: Outcome, joins: Option<Duration>) {
+    pub(super) fn add(&mut self, outcome: Outcome, join_time: Option<Duration>) {
         match outcome {
             Outcome::Passed => {
                 self.passed += 1;
-                self.joins.extend(joins);
+                if let Some(join_time) = join_time {
+                    self.join_times.push(join_time);
+                }
             }
             Outcome::Failed => self.failed += 1,
             Outcome::Inconclusive => self.inconclusive += 1,
         }
     }
 
-    pub(crate) fn conclusive(&self) -> usize {
+    pub(super) fn conclusive(&self) -> usize {
         self.passed + self.failed
     }
 
-    /// The upper bound of the failure rate; `None` without a conclusive round.
-    pub(crate) fn failure_rate(&self) -> Option<String> {
-        (self.conclusive() > 0).then(|| percent(bound(self.conclusive(), self.failed)))
+    /// The upper bound of the failure rate, as in `42.9 %`; `None` without a conclusive round.
+    pub(super) fn max_failure_rate(&self) -> Option<String> {
+        if self.conclusive() == 0 {
+            return None;
+        }
+
+        let bound = failure_rate_bound(self.conclusive(), self.failed);
+        Some(format!("{:.1} %", bound * 100.0))
     }
 
-    /// This quantile of the join times.
-    pub(crate) fn joins(&self, share: f64) -> Option<String> {
-        quantile(&self.joins, share).map(human)
+    pub(super) fn join_time_quantile(&self, fraction: f64) -> Option<String> {
+        quantile(&self.join_times, fraction).map(human)
+    }
+
+    fn summarize(&self) -> String {
+        let mut parts = Vec::new();
+        match self.conclusive() {
+            0 => parts.push("all rounds were inconclusive".to_owned()),
+            conclusive => parts.push(format!("{} of {conclusive} rounds passed", self.passed)),
+        }
+        if self.inconclusive > 0 {
+            parts.push(format!("{} inconclusive", self.inconclusive));
+        }
+
+        if let Some(rate) = self.max_failure_rate() {
+            let confidence = CONFIDENCE * 100.0;
+            parts.push(format!(
+                "failure rate at most {rate} ({confidence:.0} % confidence)"
+            ));
+        }
+        if let Some(p50) = self.join_time_quantile(0.5)
+            && let Some(p95) = self.join_time_quantile(0.95)
+        {
+            parts.push(format!("joins p50 {p50}, p95 {p95}"));
+        }
+        parts.join("; ")
     }
 }
 
-/// A line for each case with several rounds.
+/// A line for each case with several rounds, in the order of their first rounds.
+// RENAME: summarize_rounds
 pub(crate) fn lines(run: &State) -> Vec<String> {
-    let mut tallies: Vec<(&Case, Tally)> = Vec::new();
-    let mut index_by_name_and_file: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
-
+    let mut first_rounds: Vec<&Case> = Vec::new();
+    let mut tallies_by_name_and_file: BTreeMap<&str, BTreeMap<&str, Tally>> = BTreeMap::new();
     for case in run.done.iter().filter(|case| case.rounds > 1) {
-        let index = *index_by_name_and_file
-            .entry(case.base())
-            .or_default()
-            .entry(&case.file)
-            .or_insert(tallies.len());
-        if index == tallies.len() {
-            tallies.push((case, Tally::default()));
+        let tallies_by_file = tallies_by_name_and_file.entry(case.base()).or_default();
+        if !tallies_by_file.contains_key(case.file.as_str()) {
+            first_rounds.push(case);
         }
+
+        let tally = tallies_by_file.entry(&case.file).or_default();
         if let Some(outcome) = Outcome::of(case) {
-            tallies[index]
-                .1
-                .add(outcome, case.works.get(&Work::Joins).copied());
+            tally.add(outcome, case.works.get(&Work::Joins).copied());
         }
     }
 
-    let lines =
-        tallies.iter().map(
-            |(case, tally)| match index_by_name_and_file[case.base()].len() {
-                1 => line(case.base(), tally),
-                _ => line(&format!("{} ({})", case.base(), case.file), tally),
-            },
-        );
-    lines.collect()
-}
-
-fn line(name: &str, tally: &Tally) -> String {
-    let rate = tally.failure_rate();
-    let mut parts = vec![match rate {
-        Some(_) => format!(
-            "{name}: {} of {} rounds passed",
-            tally.passed,
-            tally.conclusive()
-        ),
-        None => format!("{name}: all rounds were inconclusive"),
-    }];
-    if tally.inconclusive > 0 {
-        parts.push(format!("{} inconclusive", tally.inconclusive));
+    let mut lines = Vec::new();
+    for case in first_rounds {
+        let name = case.base();
+        let tallies_by_file = &tallies_by_name_and_file[name];
+        let summary = tallies_by_file[case.file.as_str()].summarize();
+        if tallies_by_file.len() == 1 {
+            lines.push(format!("{name}: {summary}"));
+        } else {
+            lines.push(format!("{name} ({}): {summary}", case.file));
+        }
     }
-    parts.extend(rate.map(|most| {
-        format!(
-            "failure rate at most {most} ({:.0} % confidence)",
-            SURE * 100.0
-        )
-    }));
-    if let (Some(half), Some(most)) = (tally.joins(0.5), tally.joins(0.95)) {
-        parts.push(format!("joins p50 {half}, p95 {most}"));
-    }
-    parts.join("; ")
+    lines
 }
 
 /// The exact (Clopper-Pearson) one-sided upper bound of a probability: with a higher one, so few failures would occur in
 /// less than 5 % of all series. Without failures it is 1 - 0.05^(1/n): 300 rounds for 1 %.
-fn bound(n: usize, failures: usize) -> f64 {
-    if failures >= n {
+fn failure_rate_bound(rounds: usize, failures: usize) -> f64 {
+    if failures >= rounds {
         return 1.0;
     }
-    let (mut low, mut high) = (0.0, 1.0);
-    for _ in 0..60 {
+
+    let mut low = 0.0;
+    let mut high = 1.0;
+    for _ in 0..BISECTION_STEPS {
         let middle = f64::midpoint(low, high);
-        if at_most(n, failures, middle) > 1.0 - SURE {
-            low = middle
+        if binomial_cdf(rounds, failures, middle) > 1.0 - CONFIDENCE {
+            low = middle;
         } else {
-            high = middle
+            high = middle;
         }
     }
     high
 }
 
-/// The probability of at most `k` failures in `n` rounds that each fail with probability `p`.
-fn at_most(n: usize, k: usize, p: f64) -> f64 {
+/// The probability of at most `max_failures` in rounds that each fail with the probability `failure_rate`.
+fn binomial_cdf(rounds: usize, max_failures: usize, failure_rate: f64) -> f64 {
     // logarithms, because the terms for hundreds of rounds are too small for plain products
-    let (log_p, log_q) = (p.ln(), (-p).ln_1p());
-    let mut log_choose = 0.0;
+    let log_failure = failure_rate.ln();
+    let log_success = (-failure_rate).ln_1p();
+
+    let mut log_combinations = 0.0;
     let mut sum = 0.0;
-    for i in 0..=k {
-        if i > 0 {
-            log_choose += (count(n - i + 1) / count(i)).ln();
+    for failures in 0..=max_failures {
+        let successes = rounds - failures;
+        if failures > 0 {
+            log_combinations += (count(successes + 1) / count(failures)).ln();
         }
-        sum += (log_choose + count(i) * log_p + count(n - i) * log_q).exp();
+        sum += (log_combinations + count(failures) * log_failure + count(successes) * log_success)
+            .exp();
     }
     sum
 }
 
-pub(crate) fn count(n: usize) -> f64 {
-    f64::from(u32::try_from(n).unwrap_or(u32::MAX))
-}
-
-fn percent(chance: f64) -> String {
-    format!("{:.1} %", chance * 100.0)
+// RENAME: count_as_f64
+pub(crate) fn count(number: usize) -> f64 {
+    f64::from(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
 /// The nearest-rank quantile.
-pub(crate) fn quantile(all: &[Duration], share: f64) -> Option<Duration> {
-    let mut sorted = all.to_vec();
+pub(crate) fn quantile(durations: &[Duration], fraction: f64) -> Option<Duration> {
+    let mut sorted = durations.to_vec();
     sorted.sort();
-    let ranks = (1..=sorted.len()).find(|rank| count(*rank) >= share * count(sorted.len()))?;
-    sorted.get(ranks - 1).copied()
+
+    let min_rank = fraction * count(sorted.len());
+    let rank = (1..=sorted.len()).find(|rank| count(*rank) >= min_rank)?;
+    Some(sorted[rank - 1])
 }
 
 #[cfg(test)]
@@ -183,7 +196,7 @@ mod tests {
     #[test]
     fn bounds_are_those_of_the_tables() {
         // Clopper and Pearson's, one-sided 95 %: https://en.wikipedia.org/wiki/Rule_of_three_(statistics) for k = 0
-        for (n, failures, wanted) in [
+        for (rounds, failures, expected) in [
             (10, 0, 0.2589),
             (20, 0, 0.1391),
             (299, 0, 0.00997),
@@ -192,17 +205,17 @@ mod tests {
             (20, 2, 0.2826),
         ] {
             assert!(
-                (bound(n, failures) - wanted).abs() < 0.0002,
-                "{failures} of {n}: {}",
-                bound(n, failures)
+                (failure_rate_bound(rounds, failures) - expected).abs() < 0.0002,
+                "{failures} of {rounds}: {}",
+                failure_rate_bound(rounds, failures)
             );
         }
-        assert!((bound(3, 3) - 1.0).abs() < f64::EPSILON);
-        assert!(bound(5_000, 40) < 0.011);
+        assert!((failure_rate_bound(3, 3) - 1.0).abs() < f64::EPSILON);
+        assert!(failure_rate_bound(5_000, 40) < 0.011);
     }
 
     #[test]
-    fn quantiles_are_values_that_were_seen() {
+    fn quantiles_are_values_of_the_input() {
         let seconds: Vec<Duration> = (1..=20).rev().map(Duration::from_secs).collect();
         assert_eq!(quantile(&seconds, 0.5), Some(Duration::from_secs(10)));
         assert_eq!(quantile(&seconds, 0.95), Some(Duration::from_secs(19)));

@@ -1,29 +1,28 @@
 //! The names of workflows in ledgers.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf, absolute};
+use std::path::{Path, absolute};
 
 /// `join/parallel` for `workflows/join/parallel.yaml`, whatever the current folder was.
 pub(crate) fn short_name(file: &Path) -> String {
-    let full = absolute(file).unwrap_or_else(|_| file.to_owned());
-    let parts = [full.parent().and_then(Path::file_name), full.file_stem()];
-    parts
+    let path = absolute(file).unwrap_or_else(|_| file.to_owned());
+    let folder = path.parent().and_then(Path::file_name);
+
+    let parts: Vec<_> = [folder, path.file_stem()]
         .into_iter()
         .flatten()
         .map(|part| part.to_string_lossy())
-        .collect::<Vec<_>>()
-        .join("/")
+        .collect();
+    parts.join("/")
 }
 
 /// The path without its extension. It is relative if the file is below the current folder, so that it is the same in each checkout.
 pub(crate) fn path_name(file: &Path) -> String {
-    let full = absolute(file).unwrap_or_else(|_| file.to_owned());
-    let current = absolute(".").unwrap_or_else(|_| PathBuf::new());
-    full.strip_prefix(current)
-        .unwrap_or(&full)
-        .with_extension("")
-        .display()
-        .to_string()
+    let path = absolute(file).unwrap_or_else(|_| file.to_owned());
+    let current_dir = absolute(".").unwrap_or_default();
+
+    let relative = path.strip_prefix(current_dir).unwrap_or(&path);
+    relative.with_extension("").display().to_string()
 }
 
 /// The workflow of one round.
@@ -51,17 +50,19 @@ pub(crate) fn ambiguous_names<'a>(
             .entry(short_name)
             .or_default()
             .insert(path_name);
-        if *path_in_run.entry((run, short_name)).or_insert(path_name) != path_name {
+
+        // within one run, two paths are always two files
+        let first_path = path_in_run.entry((run, short_name)).or_insert(path_name);
+        if *first_path != path_name {
             ambiguous.insert(short_name.to_owned());
         }
     }
 
-    ambiguous.extend(
-        paths_by_name
-            .iter()
-            .filter(|(_, paths)| !may_be_one_file(paths))
-            .map(|(name, _)| (*name).to_owned()),
-    );
+    for (name, paths) in paths_by_name {
+        if !may_be_one_file(&paths) {
+            ambiguous.insert(name.to_owned());
+        }
+    }
     ambiguous
 }
 

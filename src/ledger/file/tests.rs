@@ -1,31 +1,38 @@
+use std::path::{Path, PathBuf};
+
+use super::reader::NAME_A_LEDGER_ADVICE;
+use super::round::{MAX_REASON_CHARS, collect_reasons};
+use super::table::LedgerSummary;
 use super::*;
+use crate::event::Verdict;
 use crate::state::fixture::{Script, run_of};
 
-/// The ledger of a run of ten rounds: eight passed, one failed, one is inconclusive.
-fn ledger(dir: &Path) -> PathBuf {
+/// Writes the ledger of a run of ten rounds: eight passed, one failed, one is inconclusive.
+fn write_ledger(dir: &Path) -> PathBuf {
     let path = dir.join("new/rounds.jsonl");
     let run = run_of(&Script::rounds());
-    let mut ledger = Ledger::open(&path).expect("made");
-    run.done
-        .iter()
-        .for_each(|case| ledger.append(&run, case).expect("appended"));
+
+    let mut ledger = Ledger::open(&path).expect("opened");
+    for case in &run.done {
+        ledger.append(&run, case).expect("appended");
+    }
     path
 }
 
 #[test]
 fn rounds_become_a_table_with_reasons() {
     let dir = tempfile::tempdir().expect("a folder");
-    let merged = merge(&[ledger(dir.path())]).expect("read");
+    let merged = merge(&[write_ledger(dir.path())]).expect("read");
     assert_eq!(merged.doubts, [""; 0]);
     insta::assert_snapshot!("ledger_table", merged.table);
 }
 
 /// The table of a passed round and a copy of it in which `from` is replaced by `to`.
-fn with_changed_copy(from: &str, to: &str) -> Merged {
+fn merge_with_changed_copy(from: &str, to: &str) -> LedgerSummary {
     let dir = tempfile::tempdir().expect("a folder");
-    let path = ledger(dir.path());
-    let whole = std::fs::read_to_string(&path).expect("text");
-    let first = whole.lines().next().expect("a round");
+    let path = write_ledger(dir.path());
+    let intact = std::fs::read_to_string(&path).expect("text");
+    let first = intact.lines().next().expect("a round");
     std::fs::write(&path, format!("{first}\n{}\n", first.replace(from, to))).expect("written");
     merge(&[path]).expect("read")
 }
@@ -33,28 +40,33 @@ fn with_changed_copy(from: &str, to: &str) -> Merged {
 #[test]
 fn cases_of_one_run_that_only_differ_in_a_version_are_all_counted() {
     for (from, to) in [("v1.36.3", "v1.37.3"), ("3.6.16", "3.7.3")] {
-        let Merged { table, doubts } = with_changed_copy(from, to);
+        let LedgerSummary {
+            table,
+            doubts: warnings,
+        } = merge_with_changed_copy(from, to);
         assert!(
-            doubts.is_empty() && table.contains(from) && table.contains(to),
-            "{doubts:?}\n{table}"
+            warnings.is_empty() && table.contains(from) && table.contains(to),
+            "{warnings:?}\n{table}"
         );
     }
 }
 
 #[test]
-fn an_own_image_has_rows_of_its_own() {
-    let Merged { table, doubts } =
-        with_changed_copy(r#""custom":"#, r#""own_id":"0123456789ab","custom":"#);
+fn a_custom_image_has_separate_rows() {
+    let LedgerSummary {
+        table,
+        doubts: warnings,
+    } = merge_with_changed_copy(r#""custom":"#, r#""own_id":"0123456789ab","custom":"#);
     assert!(
-        doubts.is_empty() && table.matches("0123456789ab").count() == 1,
-        "{doubts:?}\n{table}"
+        warnings.is_empty() && table.matches("0123456789ab").count() == 1,
+        "{warnings:?}\n{table}"
     );
 }
 
 #[test]
 fn a_folder_and_another_kind_of_file_get_advice() {
     let dir = tempfile::tempdir().expect("a folder");
-    let path = ledger(dir.path());
+    let path = write_ledger(dir.path());
 
     let error = read(&[dir.path().join("new")])
         .expect_err("a folder")
@@ -70,21 +82,21 @@ fn a_folder_and_another_kind_of_file_get_advice() {
         read(&[dir.path().to_owned()])
             .expect_err("a folder")
             .to_string()
-            .ends_with(WHAT_A_LEDGER_IS)
+            .ends_with(NAME_A_LEDGER_ADVICE)
     );
 
     std::fs::write(&path, "# Kubernetes\n\n{\"seq\":1}\n").expect("written");
     let rounds = read(&[path]).expect("read");
     assert!(
         rounds.is_incomplete
-            && matches!(&rounds.doubts[..], [doubt] if doubt.contains("is not a ledger")),
+            && matches!(&rounds.doubts[..], [warning] if warning.contains("is not a ledger")),
         "{rounds:?}"
     );
 }
 
 #[test]
 fn a_known_bug_is_listed_although_its_round_passed() {
-    let table = with_changed_copy(
+    let table = merge_with_changed_copy(
         r#""known":[]"#,
         r#""known":[{"check":"join","saw":"3 writes are gone"}]"#,
     )
@@ -97,19 +109,22 @@ fn a_known_bug_is_listed_although_its_round_passed() {
 
 #[test]
 fn a_copy_that_passed_does_not_hide_a_failure() {
-    let Merged { table, doubts } =
-        with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
+    let LedgerSummary {
+        table,
+        doubts: warnings,
+    } = merge_with_changed_copy(r#""outcome":"passed""#, r#""outcome":"failed""#);
     assert!(table.contains("| 1 | 1 | ≤ 100.0 % |"), "{table}");
     assert!(
-        matches!(&doubts[..], [doubt] if doubt.contains("another result")),
-        "{doubts:?}"
+        matches!(&warnings[..], [warning] if warning.contains("another result")),
+        "{warnings:?}"
     );
 }
 
 #[test]
 fn a_known_bug_is_listed_although_its_round_is_inconclusive() {
     let known = r#""outcome":"inconclusive","reasons":[],"known":[{"check":"join","saw":"3 writes are gone"}]"#;
-    let table = with_changed_copy(r#""outcome":"passed","reasons":[],"known":[]"#, known).table;
+    let table =
+        merge_with_changed_copy(r#""outcome":"passed","reasons":[],"known":[]"#, known).table;
     assert!(
         table.contains("1 round: join: 3 writes are gone"),
         "{table}"
@@ -119,13 +134,13 @@ fn a_known_bug_is_listed_although_its_round_is_inconclusive() {
 #[test]
 fn a_round_counts_whatever_is_next_to_it_in_its_line() {
     let dir = tempfile::tempdir().expect("a folder");
-    let path = ledger(dir.path());
-    let whole = std::fs::read_to_string(&path).expect("text");
+    let path = write_ledger(dir.path());
+    let intact = std::fs::read_to_string(&path).expect("text");
     for (damaged, is_incomplete) in [
-        (format!("\u{feff}{whole}"), false),
-        (whole.replace('\n', ""), false),
-        (format!("{}{whole}", &whole[..50]), true),
-        (whole.replace('\n', "\0\0\0"), true),
+        (format!("\u{feff}{intact}"), false),
+        (intact.replace('\n', ""), false),
+        (format!("{}{intact}", &intact[..50]), true),
+        (intact.replace('\n', "\0\0\0"), true),
     ] {
         std::fs::write(&path, &damaged).expect("written");
         let rounds = read(std::slice::from_ref(&path)).expect("read");
@@ -140,23 +155,23 @@ fn a_round_counts_whatever_is_next_to_it_in_its_line() {
 #[test]
 fn a_warning_says_where_a_ledger_is_damaged() {
     let dir = tempfile::tempdir().expect("a folder");
-    let path = ledger(dir.path());
-    let whole = std::fs::read_to_string(&path).expect("text");
-    for (text, wanted) in [
+    let path = write_ledger(dir.path());
+    let intact = std::fs::read_to_string(&path).expect("text");
+    for (text, expected) in [
         ("\n".to_owned(), " is empty"),
         (
-            format!("{whole}{0}{0}\n", &whole[..50]),
+            format!("{intact}{0}{0}\n", &intact[..50]),
             ": line 11 skipped: not a valid round: ",
         ),
         (
-            format!("\nx\n{whole}x\n"),
+            format!("\nx\n{intact}x\n"),
             ": 2 lines skipped, of which the first is line 2: not a valid round: expected value",
         ),
     ] {
         std::fs::write(&path, text).expect("written");
         let rounds = read(std::slice::from_ref(&path)).expect("read");
         assert!(
-            matches!(&rounds.doubts[..], [doubt] if doubt.starts_with(&format!("{}{wanted}", path.display()))),
+            matches!(&rounds.doubts[..], [warning] if warning.starts_with(&format!("{}{expected}", path.display()))),
             "{rounds:?}"
         );
         assert!(rounds.is_incomplete);
@@ -172,7 +187,7 @@ fn a_long_reason_still_says_why_the_round_is_inconclusive() {
         ", reader: 9 failed".repeat(30)
     );
     assert_eq!(
-        reasons(case, Verdict::Inconclusive)[0].saw,
+        collect_reasons(case, Verdict::Inconclusive)[0].saw,
         case.tasks[0].verdicts[0].judgement.saw,
         "its middle is kept"
     );
@@ -180,37 +195,39 @@ fn a_long_reason_still_says_why_the_round_is_inconclusive() {
     case.tasks[0].verdicts[0]
         .judgement
         .saw
-        .insert_str(4, &" ".repeat(REASON));
-    let saw = &reasons(case, Verdict::Inconclusive)[0].saw;
+        .insert_str(4, &" ".repeat(MAX_REASON_CHARS));
+    let actual = &collect_reasons(case, Verdict::Inconclusive)[0].saw;
     assert!(
-        saw.starts_with("4.3s")
-            && saw.ends_with("; but the disk was slow")
-            && saw.chars().count() <= REASON,
-        "{saw}"
+        actual.starts_with("4.3s")
+            && actual.ends_with("; but the disk was slow")
+            && actual.chars().count() <= MAX_REASON_CHARS,
+        "{actual}"
     );
 }
 
 #[test]
 fn a_round_that_was_stopped_is_not_recorded() {
     let dir = tempfile::tempdir().expect("a folder");
-    let mut ledger = Ledger::open(&dir.path().join("l")).expect("made");
+    let path = dir.path().join("rounds.jsonl");
     let run = run_of(&Script::stopped());
+
+    let mut ledger = Ledger::open(&path).expect("opened");
     ledger.append(&run, &run.done[0]).expect("nothing to do");
-    assert_eq!(ledger.0.metadata().expect("there").len(), 0);
+    assert_eq!(path.metadata().expect("it exists").len(), 0);
 }
 
 #[test]
 fn a_line_that_cannot_be_used_costs_no_other() {
     let dir = tempfile::tempdir().expect("a folder");
-    let path = ledger(dir.path());
-    let whole = std::fs::read_to_string(&path).expect("text");
-    let first = whole.lines().next().expect("a round");
+    let path = write_ledger(dir.path());
+    let intact = std::fs::read_to_string(&path).expect("text");
+    let first = intact.lines().next().expect("a round");
     let newer = first
         .replacen(r#""format":1"#, r#""format":2"#, 1)
         .replace("k3v9x2ab", "other");
     std::fs::write(
         &path,
-        format!("{whole}{first}\n{newer}\n\nnot a round\n{}", &first[..50]),
+        format!("{intact}{first}\n{newer}\n\nnot a round\n{}", &first[..50]),
     )
     .expect("written");
     let merged = merge(std::slice::from_ref(&path)).expect("read");

@@ -1,0 +1,16 @@
+//! Ledger files: runs append a JSON line for each round of a case, and `joinder report --rounds` merges them into a table.
+//!
+//! A ledger may come from other versions of joinder and may be merged by hand, so its lines are not trusted.
+
+mod reader;
+mod round;
+mod table;
+#[cfg(test)]
+mod tests;
+mod writer;
+
+pub(crate) use reader::{Rounds, read};
+pub use round::Entry;
+pub(crate) use round::Reason;
+pub use table::merge;
+pub(crate) use writer::Ledger;

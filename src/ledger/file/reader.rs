@@ -1,0 +1,253 @@
+//! Reads the rounds of ledgers, and reports what it has to skip.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+
+use super::round::{LEDGER_FORMAT, RowKey};
+use super::{Entry, Reason};
+use crate::ledger::skipped_lines::{SkipReason, SkippedLines};
+use crate::ledger::statistics::Outcome;
+use crate::record::json_lines::{describe_error, read_line};
+use crate::sys::{input, secret};
+
+pub(super) const NAME_A_LEDGER_ADVICE: &str =
+    "name a file rounds.jsonl, which `joinder qualify` and `joinder run --repeat` write";
+
+/// What each round begins with.
+const ROUND_START: &[u8] = br#"{"format":"#;
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
+#[derive(Debug, Default)]
+// RENAME: LedgerContents
+pub(crate) struct Rounds {
+    // RENAME: entries
+    pub(crate) all: Vec<Entry>,
+    /// What was left out, and why.
+    // RENAME: warnings
+    pub(crate) doubts: Vec<String>,
+    /// Something could not be read, and may have been a failure.
+    pub(crate) is_incomplete: bool,
+}
+
+/// The rounds of all ledgers. What is not a valid round is reported and skipped.
+// RENAME: read_ledgers
+pub(crate) fn read(paths: &[PathBuf]) -> io::Result<Rounds> {
+    let mut reader = LedgerReader::default();
+    for path in paths {
+        refuse_folder(path)?;
+        reader.read_file(path).map_err(|error| {
+            io::Error::new(
+                error.kind(),
+                format!("cannot read {}: {error}", path.display()),
+            )
+        })?;
+    }
+
+    let mut contents = reader.contents;
+    for round in &mut contents.all {
+        mask_secrets(round);
+    }
+    Ok(contents)
+}
+
+/// Lines with the same identity are copies of one round.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RoundIdentity {
+    run_id: String,
+    row: RowKey,
+    file: Option<String>,
+    round: u32,
+    case_index: Option<usize>,
+}
+
+impl From<&Entry> for RoundIdentity {
+    fn from(entry: &Entry) -> Self {
+        Self {
+            run_id: entry.run_id.clone(),
+            row: entry.row_key(),
+            file: entry.file.clone(),
+            round: entry.round,
+            case_index: entry.index,
+        }
+    }
+}
+
+#[derive(Default)]
+struct LedgerReader {
+    contents: Rounds,
+    entry_indexes: BTreeMap<RoundIdentity, usize>,
+}
+
+impl LedgerReader {
+    fn read_file(&mut self, path: &Path) -> io::Result<()> {
+        let mut file = input::open(path)?;
+        let mut skipped = SkippedLines::default();
+        let mut line_number = 0;
+        let mut has_round = false;
+
+        while let Some(line) = read_line(&mut file)? {
+            line_number += 1;
+            for part in split_at_rounds(&line.bytes) {
+                match parse_round(part, line.is_complete) {
+                    Ok(round) => {
+                        has_round = true;
+                        if let Err(reason) = self.add_round(round) {
+                            skipped.add(line_number, reason);
+                        }
+                    }
+                    Err(reason) => {
+                        self.contents.is_incomplete = true;
+                        skipped.add(line_number, reason);
+                    }
+                }
+            }
+        }
+
+        if has_round {
+            self.contents.doubts.extend(skipped.warnings(path));
+        } else {
+            self.warn_of_file_without_rounds(path, &skipped);
+        }
+        Ok(())
+    }
+
+    /// Returns why the round does not count, if it is a copy of an earlier one.
+    fn add_round(&mut self, round: Entry) -> Result<(), SkipReason> {
+        let identity = RoundIdentity::from(&round);
+        if let Some(&index) = self.entry_indexes.get(&identity) {
+            return Err(merge_copy(&mut self.contents.all[index], round));
+        }
+
+        self.entry_indexes.insert(identity, self.contents.all.len());
+        self.contents.all.push(round);
+        Ok(())
+    }
+
+    fn warn_of_file_without_rounds(&mut self, path: &Path, skipped: &SkippedLines) {
+        let name = path.display();
+        let warnings = &mut self.contents.doubts;
+        if skipped.is_empty() {
+            warnings.push(format!("{name} is empty"));
+            self.contents.is_incomplete = true;
+        } else if let Some(cause) = skipped.first_invalid_line() {
+            warnings.push(format!(
+                "{name} is not a ledger: none of its lines is a round ({cause}); \
+                 {NAME_A_LEDGER_ADVICE}"
+            ));
+        } else {
+            warnings.extend(skipped.warnings(path));
+        }
+    }
+}
+
+/// Adds the failures of another line for the same round, so that the order of ledgers cannot hide one. Returns why that line is skipped.
+fn merge_copy(counted: &mut Entry, mut copy: Entry) -> SkipReason {
+    if counted.outcome == copy.outcome
+        && counted.reasons == copy.reasons
+        && counted.known == copy.known
+    {
+        return SkipReason::Repeated;
+    }
+
+    // the worse outcome counts
+    if copy.outcome > counted.outcome {
+        std::mem::swap(counted, &mut copy);
+    }
+    if copy.outcome == counted.outcome {
+        counted.reasons.append(&mut copy.reasons);
+    }
+    counted.known.append(&mut copy.known);
+    SkipReason::Contradicted
+}
+
+fn refuse_folder(path: &Path) -> io::Result<()> {
+    if !path.is_dir() {
+        return Ok(());
+    }
+
+    let ledger = path.join("rounds.jsonl");
+    let advice = if ledger.is_file() {
+        format!("name the ledger in it: {}", ledger.display())
+    } else {
+        NAME_A_LEDGER_ADVICE.to_owned()
+    };
+    Err(io::Error::new(
+        io::ErrorKind::InvalidInput,
+        format!("{} is a folder; {advice}", path.display()),
+    ))
+}
+
+/// Ledgers of joinder 0.2.0 may contain secrets.
+fn mask_secrets(round: &mut Entry) {
+    for pair in round.case.split(' ') {
+        if let Some((name, value)) = pair.split_once('=') {
+            secret::remember_variable(name, value);
+        }
+    }
+    if let Some(masked) = secret::masked(round) {
+        *round = masked;
+    }
+}
+
+/// Splits a line around each round in it: `cat` appends a ledger to the incomplete last line of another, and a crash can leave zeros.
+fn split_at_rounds(line: &[u8]) -> Vec<&[u8]> {
+    let mut rest = line
+        .strip_prefix(BYTE_ORDER_MARK)
+        .unwrap_or(line)
+        .trim_ascii();
+
+    let mut parts = Vec::new();
+    while !rest.is_empty() {
+        let (part, after) = rest.split_at(first_part_length(rest));
+        parts.push(part);
+        rest = after.trim_ascii_start();
+    }
+    parts
+}
+
+/// The length of the round that the bytes begin with, or else of the damage before the next round.
+fn first_part_length(bytes: &[u8]) -> usize {
+    let mut objects = serde_json::Deserializer::from_slice(bytes).into_iter::<FormatOnly>();
+    if let Some(Ok(_)) = objects.next() {
+        return objects.byte_offset();
+    }
+
+    (1..bytes.len())
+        .find(|offset| bytes[*offset..].starts_with(ROUND_START))
+        .unwrap_or(bytes.len())
+}
+
+fn parse_round(bytes: &[u8], is_line_complete: bool) -> Result<Entry, SkipReason> {
+    if let Ok(FormatOnly { format }) = serde_json::from_slice(bytes)
+        && format > LEDGER_FORMAT
+    {
+        return Err(SkipReason::NewerFormat);
+    }
+
+    let mut round: Entry = match serde_json::from_slice(bytes) {
+        Ok(round) => round,
+        Err(error) if !is_line_complete && !error.is_data() => return Err(SkipReason::Incomplete),
+        Err(error) => {
+            return Err(SkipReason::Invalid {
+                cause: describe_error(bytes, &error),
+            });
+        }
+    };
+
+    if round.outcome == Outcome::Failed && round.reasons.is_empty() {
+        round.reasons.push(Reason {
+            check: "unknown".into(),
+            saw: "the ledger has no reason".into(),
+        });
+    }
+    Ok(round)
+}
+
+/// The part of a round that every format has.
+#[derive(Deserialize)]
+struct FormatOnly {
+    format: u32,
+}

@@ -1,0 +1,308 @@
+//! One line of a ledger: a round of a case.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::Duration;
+
+use jiff::{Timestamp, Unit};
+use serde::{Deserialize, Serialize};
+
+use crate::event::{INVARIANTS, Judgement, UsedImage, Verdict, Work};
+use crate::ledger::statistics::Outcome;
+use crate::ledger::workflow_name::{path_name, short_name};
+use crate::state::{Case, State};
+use crate::sys::secret::MASK;
+use crate::text::style::shorten;
+
+/// Increase it if an older joinder would misread a line. New keys alone do not need that.
+pub(super) const LEDGER_FORMAT: u32 = 1;
+
+/// Enough for the complete errors of many kubeadm commands.
+pub(super) const MAX_REASON_CHARS: usize = 64_000;
+
+/// A round of a case. The keys are described in `docs/reference/ledgers.md`.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(expecting = "struct Entry")]
+// RENAME: LedgerEntry
+pub struct Entry {
+    format: u32,
+    #[serde(rename = "run")]
+    pub(super) run_id: String,
+    #[serde(rename = "joinder")]
+    joinder_version: String,
+    commit: Option<String>,
+    began: Timestamp,
+    pub(crate) workflow: String,
+    /// Distinguishes workflows with the same short name. Ledgers of joinder 0.2.0 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) file: Option<String>,
+    pub(crate) case: String,
+    /// The case's number in its run, if a mask in `case` may hide what distinguishes it from another case.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) index: Option<usize>,
+    pub(crate) kubernetes: String,
+    pub(crate) etcd: String,
+    pub(crate) image: String,
+    /// The image's short ID, if it is the user's own build.
+    #[serde(rename = "own_id", default, skip_serializing_if = "Option::is_none")]
+    custom_image_id: Option<String>,
+    /// The image that the last step `upgrade` goes to.
+    #[serde(rename = "upgrade", default, skip_serializing_if = "Option::is_none")]
+    // RENAME: upgrade_image
+    pub(crate) upgrade: Option<UsedImage>,
+    #[serde(rename = "custom")]
+    // RENAME: customizations
+    pub(crate) custom: Vec<String>,
+    pub(super) round: u32,
+    pub(super) seed: u64,
+    pub(crate) outcome: Outcome,
+    pub(crate) reasons: Vec<Reason>,
+    /// Failures that the workflow names as known for these versions. They do not make the round fail.
+    #[serde(rename = "known", default)]
+    // RENAME: known_failures
+    pub(crate) known: Vec<Reason>,
+    #[serde(rename = "ms")]
+    // RENAME: millis
+    pub(crate) ms: RoundTimes,
+    #[serde(rename = "load")]
+    load_average: Option<f64>,
+    processors: Option<usize>,
+}
+
+/// Why a round failed, or is inconclusive.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Reason {
+    /// The task, and the expectation if one failed.
+    pub(crate) check: String,
+    #[serde(rename = "saw")]
+    // RENAME: actual
+    pub(crate) saw: String,
+}
+
+/// In milliseconds; `None` if there was no such operation.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct RoundTimes {
+    case: u64,
+    create: Option<u64>,
+    pub(crate) init: Option<u64>,
+    pub(crate) joins: Option<u64>,
+    ready: Option<u64>,
+    /// By the name of the task.
+    #[serde(default)]
+    pub(crate) tasks: BTreeMap<String, u64>,
+}
+
+/// What the rounds that are counted together have in common.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RowKey {
+    /// Such as `join/matrix order=serial, custom kubeadm`.
+    pub(super) name: String,
+    pub(super) kubernetes: String,
+    pub(super) etcd: String,
+}
+
+impl Entry {
+    /// The entry of a case that has just ended; `None` if a signal stopped it.
+    pub(super) fn from_case(run: &State, case: &Case) -> Option<Self> {
+        let outcome = Outcome::of(case)?;
+        let (run_id, joinder_version, _engine) = run.about.clone()?;
+        let reasons = match outcome {
+            Outcome::Passed => Vec::new(),
+            Outcome::Failed => collect_reasons(case, Verdict::Fail),
+            Outcome::Inconclusive => collect_reasons(case, Verdict::Inconclusive),
+        };
+
+        let path = Path::new(&case.file);
+        let node_image = case.node_image.as_ref();
+        let has_masked_value = case.choice.iter().any(|(_, value)| value.contains(MASK));
+
+        Some(Self {
+            format: LEDGER_FORMAT,
+            run_id,
+            joinder_version,
+            commit: option_env!("JOINDER_COMMIT").map(str::to_owned),
+            began: case
+                .began
+                .wall
+                .round(Unit::Second)
+                .unwrap_or(case.began.wall),
+            workflow: short_name(path),
+            file: Some(path_name(path)),
+            case: describe_values(case),
+            index: has_masked_value.then_some(case.index),
+            kubernetes: case.kubernetes.clone(),
+            etcd: case.etcd.clone(),
+            image: node_image.map_or(&case.image, |image| &image.name).clone(),
+            custom_image_id: node_image.and_then(|image| image.own_id.clone()),
+            upgrade: case.upgrade_image.clone(),
+            custom: case.custom.clone(),
+            round: case.round,
+            seed: case.seed,
+            outcome,
+            reasons,
+            known: collect_reasons(case, Verdict::Known),
+            ms: RoundTimes::from_case(run, case),
+            load_average: read_load_average(),
+            processors: std::thread::available_parallelism().ok().map(usize::from),
+        })
+    }
+
+    /// The image that the cluster was created from.
+    pub(crate) fn node_image(&self) -> UsedImage {
+        UsedImage {
+            name: self.image.clone(),
+            kubernetes: self.kubernetes.clone(),
+            etcd: self.etcd.clone(),
+            own_id: self.custom_image_id.clone(),
+        }
+    }
+
+    pub(super) fn row_key(&self) -> RowKey {
+        let case = format!("{} {}", self.workflow, self.case);
+        let mut parts = vec![case.trim_end().to_owned()];
+        parts.extend_from_slice(&self.custom);
+        if let Some(id) = &self.custom_image_id {
+            parts.push(format!("image {} ({id})", self.image));
+        }
+        if let Some(image) = &self.upgrade
+            && let Some(id) = &image.own_id
+        {
+            parts.push(format!("upgrade image {} ({id})", image.name));
+        }
+
+        RowKey {
+            name: parts.join(", custom "),
+            kubernetes: version_or_dash(&self.kubernetes),
+            etcd: version_or_dash(&self.etcd),
+        }
+    }
+}
+
+impl Reason {
+    /// The cluster's name is left out, since it can differ between runs.
+    fn new(case: &Case, check: &str, actual: &str) -> Self {
+        let one_line = case.without_cluster(actual).replace('\n', " ");
+        Self {
+            check: case.without_cluster(check),
+            saw: shorten(&one_line, MAX_REASON_CHARS),
+        }
+    }
+
+    fn from_judgement(case: &Case, task: &str, judgement: &Judgement) -> Self {
+        Self::new(
+            case,
+            &format!("{task} / {}", judgement.name),
+            &judgement.saw,
+        )
+    }
+
+    // RENAME: task_name
+    pub(crate) fn task(&self) -> &str {
+        self.check.split(" / ").next().unwrap_or_default()
+    }
+}
+
+impl RoundTimes {
+    fn from_case(run: &State, case: &Case) -> Self {
+        // with Kubernetes, `init` is an operation on a node
+        let init = case.works.get(&Work::Init).copied().or_else(|| {
+            run.cluster
+                .nodes
+                .values()
+                .find_map(|node| node.took(Work::Init))
+        });
+
+        let mut tasks = BTreeMap::new();
+        for task in &case.tasks {
+            if let Some((began, Some(ended))) = task.ran {
+                tasks.insert(task.plan.name.clone(), to_millis(ended.since(began)));
+            }
+        }
+
+        Self {
+            case: to_millis(case.took.unwrap_or_default()),
+            create: operation_millis(case, Work::CreateNodes),
+            init: init.map(to_millis),
+            joins: operation_millis(case, Work::Joins),
+            ready: operation_millis(case, Work::Ready),
+            tasks,
+        }
+    }
+}
+
+/// Failed steps, then expectations and invariants with this verdict.
+pub(super) fn collect_reasons(case: &Case, verdict: Verdict) -> Vec<Reason> {
+    let mut reasons = Vec::new();
+
+    if verdict == Verdict::Fail {
+        for task in &case.tasks {
+            if task.failed()
+                && let Some(error) = task.trouble()
+            {
+                reasons.push(Reason::new(case, &task.plan.name, &error));
+            }
+        }
+    }
+
+    for task in &case.tasks {
+        if verdict == Verdict::Fail && task.forgiven() {
+            continue;
+        }
+        for expectation in &task.verdicts {
+            if expectation.judgement.verdict == verdict {
+                reasons.push(Reason::from_judgement(
+                    case,
+                    &task.plan.name,
+                    &expectation.judgement,
+                ));
+            }
+        }
+    }
+
+    // a known violation is part of the known failure of its task
+    if verdict != Verdict::Known {
+        for invariant in case.invariants(verdict) {
+            reasons.push(Reason::from_judgement(
+                case,
+                INVARIANTS,
+                &invariant.judgement,
+            ));
+        }
+    }
+    reasons
+}
+
+/// The matrix values and vars of a case, as in `order=serial n=3`. Versions are left out, since they have their own keys.
+fn describe_values(case: &Case) -> String {
+    let pairs: Vec<String> = case
+        .choice
+        .iter()
+        .chain(&case.vars)
+        .filter(|(_, value)| *value != case.kubernetes && *value != case.etcd)
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    pairs.join(" ")
+}
+
+/// Clusters with only etcd have no Kubernetes version.
+fn version_or_dash(version: &str) -> String {
+    if version.is_empty() {
+        "–".to_owned()
+    } else {
+        version.to_owned()
+    }
+}
+
+fn operation_millis(case: &Case, operation: Work) -> Option<u64> {
+    case.works.get(&operation).copied().map(to_millis)
+}
+
+fn to_millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Of the last minute.
+fn read_load_average() -> Option<f64> {
+    let text = std::fs::read_to_string("/proc/loadavg").ok()?;
+    text.split(' ').next()?.parse().ok()
+}

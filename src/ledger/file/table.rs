@@ -1,0 +1,209 @@
+//! Merges ledgers into a Markdown table, with the reasons of failures below it.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use super::round::RowKey;
+use super::{Entry, Reason, read};
+use crate::ledger::statistics::{Outcome, Tally};
+use crate::ledger::workflow_name::{RoundsWorkflow, ambiguous_names};
+use crate::text::markdown::markdown;
+
+const TABLE_HEAD: &str = "| case | Kubernetes | etcd | conclusive rounds | failures | failure rate, 95 % bound | joins p50 | joins p95 | inconclusive |\n\
+                          |---|---|---|---|---|---|---|---|---|\n";
+
+#[derive(Debug)]
+pub struct LedgerSummary {
+    /// A Markdown table, with the reasons below it; empty if there are no rounds.
+    pub table: String,
+    /// What was left out, and why.
+    // RENAME: warnings
+    pub doubts: Vec<String>,
+}
+
+/// Merges ledgers into a table.
+///
+/// # Errors
+/// If a file cannot be read.
+// RENAME: merge_ledgers
+pub fn merge(paths: &[PathBuf]) -> io::Result<LedgerSummary> {
+    let mut contents = read(paths)?;
+    disambiguate_workflows(&mut contents.all);
+
+    let table = if contents.all.is_empty() {
+        String::new()
+    } else {
+        format_table(&contents.all)
+    };
+    Ok(LedgerSummary {
+        table,
+        doubts: contents.doubts,
+    })
+}
+
+/// Names the rounds of different files by their paths, if their short names are the same.
+fn disambiguate_workflows(rounds: &mut [Entry]) {
+    let workflows = rounds.iter().filter_map(|round| {
+        Some(RoundsWorkflow {
+            run: &round.run_id,
+            short_name: &round.workflow,
+            path_name: round.file.as_ref()?,
+        })
+    });
+    let ambiguous = ambiguous_names(workflows);
+
+    for round in rounds {
+        if ambiguous.contains(&round.workflow)
+            && let Some(file) = &round.file
+        {
+            round.workflow.clone_from(file);
+        }
+    }
+}
+
+/// A list below the table.
+#[derive(Clone, Copy)]
+enum Section {
+    Failures,
+    KnownBugs,
+    Inconclusive,
+}
+
+impl Section {
+    fn title(self) -> &'static str {
+        match self {
+            Self::Failures => "Failures",
+            Self::KnownBugs => "Known bugs that appeared, which do not count as failures",
+            Self::Inconclusive => "Inconclusive rounds",
+        }
+    }
+
+    /// Known bugs are listed however the round ended.
+    fn includes(self, round: &Entry) -> bool {
+        match self {
+            Self::Failures => round.outcome == Outcome::Failed,
+            Self::KnownBugs => !round.known.is_empty(),
+            Self::Inconclusive => round.outcome == Outcome::Inconclusive,
+        }
+    }
+
+    fn reasons(self, round: &Entry) -> &[Reason] {
+        match self {
+            Self::Failures | Self::Inconclusive => &round.reasons,
+            Self::KnownBugs => &round.known,
+        }
+    }
+}
+
+/// Rounds whose reasons name the same checks.
+struct SimilarRounds<'a> {
+    first: &'a Entry,
+    count: usize,
+}
+
+fn format_table(rounds: &[Entry]) -> String {
+    let mut rows: BTreeMap<RowKey, Vec<&Entry>> = BTreeMap::new();
+    for round in rounds {
+        rows.entry(round.row_key()).or_default().push(round);
+    }
+
+    let mut text = TABLE_HEAD.to_owned();
+    for (key, rounds) in &rows {
+        text += &format_row(key, rounds);
+    }
+    for section in [Section::Failures, Section::KnownBugs, Section::Inconclusive] {
+        text += &format_section(section, &rows);
+    }
+    text
+}
+
+fn format_row(key: &RowKey, rounds: &[&Entry]) -> String {
+    let mut tally = Tally::default();
+    for round in rounds {
+        tally.add(round.outcome, round.ms.joins.map(Duration::from_millis));
+    }
+
+    let cells = [
+        markdown(&key.name),
+        markdown(&key.kubernetes),
+        markdown(&key.etcd),
+        tally.conclusive().to_string(),
+        tally.failed.to_string(),
+        or_dash(tally.max_failure_rate().map(|rate| format!("≤ {rate}"))),
+        or_dash(tally.join_time_quantile(0.5)),
+        or_dash(tally.join_time_quantile(0.95)),
+        tally.inconclusive.to_string(),
+    ];
+    format!("| {} |\n", cells.join(" | "))
+}
+
+fn or_dash(cell: Option<String>) -> String {
+    cell.unwrap_or_else(|| "–".into())
+}
+
+/// Empty if no round belongs to the section.
+fn format_section(section: Section, rows: &BTreeMap<RowKey, Vec<&Entry>>) -> String {
+    let mut items = String::new();
+    for (key, rounds) in rows {
+        for group in group_by_checks(section, rounds) {
+            items += &format_item(section, key, &group);
+        }
+    }
+
+    if items.is_empty() {
+        items
+    } else {
+        format!("\n{}:\n\n{items}", section.title())
+    }
+}
+
+fn group_by_checks<'a>(section: Section, rounds: &[&'a Entry]) -> Vec<SimilarRounds<'a>> {
+    let mut groups: BTreeMap<Vec<&str>, SimilarRounds<'a>> = BTreeMap::new();
+    for &round in rounds {
+        if section.includes(round) {
+            let checks = section
+                .reasons(round)
+                .iter()
+                .map(|reason| reason.check.as_str())
+                .collect();
+            let group = groups.entry(checks).or_insert(SimilarRounds {
+                first: round,
+                count: 0,
+            });
+            group.count += 1;
+        }
+    }
+    groups.into_values().collect()
+}
+
+fn format_item(section: Section, key: &RowKey, group: &SimilarRounds<'_>) -> String {
+    let example = group.first;
+    let reasons: Vec<String> = section
+        .reasons(example)
+        .iter()
+        .map(|reason| format!("{}: {}", reason.check, reason.saw))
+        .collect();
+    let rounds = match group.count {
+        1 => "1 round".to_owned(),
+        count => format!("{count} rounds, for example"),
+    };
+
+    let RowKey {
+        name,
+        kubernetes,
+        etcd,
+    } = key;
+    let description = format!(
+        "{name}, Kubernetes {kubernetes}, etcd {etcd}, {rounds}: {}",
+        reasons.join("; ")
+    );
+    format!(
+        "- {} (run {} round {}, seed {})\n",
+        markdown(&description),
+        markdown(&example.run_id),
+        example.round,
+        example.seed
+    )
+}

@@ -1,0 +1,93 @@
+//! Appends rounds to a ledger.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::FileExt;
+use std::path::Path;
+
+use super::Entry;
+use crate::state::{Case, State};
+use crate::sys::file::replaceable;
+use crate::sys::input;
+
+/// How much of an existing file is read to decide whether it is a ledger.
+const MAX_INSPECTED_BYTES: u64 = 1 << 20;
+
+/// A ledger that a run appends to.
+// RENAME: LedgerWriter
+pub(crate) struct Ledger {
+    file: File,
+}
+
+impl Ledger {
+    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+        if path == Path::new("-") {
+            return Err(io::Error::other(
+                "a ledger is a file that runs append to; name one",
+            ));
+        }
+        replaceable(path)?;
+        if let Some(dir) = path.parent() {
+            std::fs::create_dir_all(dir)?;
+        }
+
+        let file = OpenOptions::new()
+            .read(true)
+            .append(true)
+            .create(true)
+            .open(path)?;
+        if !input::is_plain_utf8(&file)? {
+            return Err(io::Error::other(
+                "rounds cannot be appended to a compressed or UTF-16 ledger; name a new file, and merge both",
+            ));
+        }
+        if !may_be_ledger(path)? {
+            return Err(io::Error::other(
+                "it exists, and is not a ledger; name a ledger or a new file",
+            ));
+        }
+        Ok(Self { file })
+    }
+
+    /// Appends a case that has ended, unless a signal stopped it.
+    pub(crate) fn append(&mut self, run: &State, case: &Case) -> io::Result<()> {
+        let Some(round) = Entry::from_case(run, case) else {
+            return Ok(());
+        };
+
+        let mut bytes = Vec::new();
+        if self.ends_with_incomplete_line()? {
+            bytes.push(b'\n');
+        }
+        serde_json::to_writer(&mut bytes, &round)?;
+        bytes.push(b'\n');
+
+        // one write, so that parallel runs do not mix their lines, and a killed run leaves a complete line or none
+        self.file.write_all(&bytes)
+    }
+
+    /// A full disk or a crash of the machine may have left one.
+    fn ends_with_incomplete_line(&self) -> io::Result<bool> {
+        let length = self.file.metadata()?.len();
+        if length == 0 {
+            return Ok(false);
+        }
+
+        let mut last_byte = [0];
+        self.file.read_exact_at(&mut last_byte, length - 1)?;
+        Ok(last_byte != *b"\n")
+    }
+}
+
+/// Whether a file is empty, or has the start of a round near its beginning. Its first line may be damaged or incomplete.
+fn may_be_ledger(path: &Path) -> io::Result<bool> {
+    let mut bytes = Vec::new();
+    input::open(path)?
+        .take(MAX_INSPECTED_BYTES)
+        .read_to_end(&mut bytes)?;
+    let text = String::from_utf8_lossy(&bytes);
+
+    let content = text.trim_matches(['\0', '\n', '\r', ' ']);
+    let ends_within_first_key = r#"{"format""#.starts_with(content);
+    Ok(ends_within_first_key || text.contains(r#""format""#))
+}
