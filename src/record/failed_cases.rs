@@ -3,142 +3,163 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::read::{RebuildError, unmasked_events};
+use super::EVENTS_FILE;
+use super::error::RebuildError;
+use super::read::read_unmasked_events;
 use crate::event::Event;
+
+/// The exit codes of a run with a failed case, and with an inconclusive one.
+const FAILURE_EXIT_CODES: [u8; 2] = [100, 102];
 
 /// A case to be run again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailedCase {
-    /// Its name.
     pub name: String,
-    /// Its file as given on the command line; empty if it did not come from a file.
+    /// As given on the command line; empty if the case did not come from a file.
     pub file: String,
-    /// Its matrix values.
+    // RENAME: matrix_values
     pub choice: Vec<(String, String)>,
-    /// Its seed.
     pub seed: u64,
     /// Variables from the command line.
     pub vars: Vec<(String, String)>,
-    /// The command that runs the case again.
+    // RENAME: repeat_command
     pub repeat: String,
 }
 
-/// The failed and inconclusive cases of the run in `dir`, in order, and problems with the events. A case without an end counts too.
+/// The failed and inconclusive cases of the run in `dir`, in order, and warnings about its record. A case without an end counts too.
 ///
 /// # Errors
 /// If the events cannot be used, or contain no failure but are incomplete.
+// RENAME: read_failed_cases
 pub fn failed_cases(dir: &Path) -> Result<(Vec<FailedCase>, Vec<String>), RebuildError> {
-    let path = || dir.join("events.jsonl");
-    let mut open = BTreeMap::new();
-    let (mut ended, mut began, mut of) = (None, BTreeSet::new(), 0);
-    let doubts = unmasked_events(dir, |entry| match entry.event {
-        Event::CaseStarted {
-            index,
-            of: all,
-            case: name,
-            file,
-            choice,
-            seed,
-            vars,
-            repeat,
-            ..
-        } => {
-            began.insert(index);
-            of = all;
-            open.insert(
+    let mut progress = RunProgress::default();
+    let read_warnings = read_unmasked_events(dir, |entry| progress.apply(entry.event))?;
+
+    let mut warnings = read_warnings.messages(progress.exit_code.is_some());
+    // a run with --until-fail stops at the first failure
+    let never_started = progress.total.saturating_sub(progress.started.len());
+    if never_started > 0 {
+        warnings.push(format!(
+            "{never_started} of {} cases never started",
+            progress.total
+        ));
+    }
+
+    if progress.not_passed.is_empty() {
+        let path = dir.join(EVENTS_FILE);
+        if let Some(exit_code) = progress.exit_code
+            && FAILURE_EXIT_CODES.contains(&exit_code)
+        {
+            return Err(RebuildError::FailureNotRecorded { path, exit_code });
+        }
+        if !warnings.is_empty() {
+            return Err(RebuildError::IncompleteWithoutFailure { path, warnings });
+        }
+    }
+    Ok((progress.not_passed.into_values().collect(), warnings))
+}
+
+/// The cases of a run, by their indexes.
+#[derive(Default)]
+struct RunProgress {
+    total: usize,
+    started: BTreeSet<usize>,
+    not_passed: BTreeMap<usize, FailedCase>,
+    exit_code: Option<u8>,
+}
+
+impl RunProgress {
+    fn apply(&mut self, event: Event) {
+        match event {
+            Event::CaseStarted {
                 index,
-                FailedCase {
+                of: total,
+                case: name,
+                file,
+                choice,
+                seed,
+                vars,
+                repeat,
+                ..
+            } => {
+                self.total = total;
+                self.started.insert(index);
+                let case = FailedCase {
                     name,
                     file,
                     choice,
                     seed,
                     vars,
                     repeat,
-                },
-            );
+                };
+                self.not_passed.insert(index, case);
+            }
+            Event::CaseFinished {
+                index,
+                failed: None,
+                inconclusive: false,
+                ..
+            } => {
+                self.not_passed.remove(&index);
+            }
+            Event::RunFinished { exit, .. } => self.exit_code = Some(exit),
+            _ => {}
         }
-        Event::CaseFinished {
-            index,
-            failed: None,
-            inconclusive: false,
-            ..
-        } => drop(open.remove(&index)),
-        Event::RunFinished { exit, .. } => ended = Some(exit),
-        _ => {}
-    })?;
-    let mut doubts = doubts.words(ended.is_some());
-    // a run with --until-fail stops at the first failure
-    let missing = of.saturating_sub(began.len());
-    if missing > 0 {
-        doubts.push(format!("{missing} of {of} cases never started"));
-    }
-    // exit codes for a failed or inconclusive case
-    let bad = ended.filter(|exit| [100, 102].contains(exit));
-    match bad {
-        Some(exit) if open.is_empty() => Err(RebuildError::NotWhole(path(), exit)),
-        None if open.is_empty() && !doubts.is_empty() => {
-            Err(RebuildError::Doubtful(path(), doubts))
-        }
-        _ => Ok((open.into_values().collect(), doubts)),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::event::Entry;
+    use crate::record::fixture::{record_text, run_folder};
     use crate::state::fixture::Script;
 
+    fn error_for(entries: &[Entry]) -> String {
+        let dir = run_folder(&record_text(entries));
+        failed_cases(dir.path()).expect_err("refused").to_string()
+    }
+
     #[test]
-    fn what_failed_and_what_has_no_end_is_run_again() {
-        let dir = tempfile::tempdir().expect("a folder");
-        let script = Script::matrix();
-        let lines: Vec<String> = script
-            .entries
+    fn cases_that_failed_or_have_no_end_are_run_again() {
+        let dir = run_folder(&record_text(&Script::matrix().entries));
+
+        let (cases, _) = failed_cases(dir.path()).expect("read");
+
+        let values_and_seeds: Vec<_> = cases
             .iter()
-            .map(|entry| serde_json::to_string(entry).expect("JSON"))
+            .map(|case| (case.choice[0].1.as_str(), case.seed))
             .collect();
-        std::fs::write(dir.path().join("events.jsonl"), lines.join("\n") + "\n").expect("written");
-        let found = failed_cases(dir.path())
-            .expect("read")
-            .0
-            .into_iter()
-            .map(|case| (case.choice[0].1.clone(), case.seed));
-        assert_eq!(
-            found.collect::<Vec<_>>(),
-            [("parallel".to_owned(), 7), ("it's all".to_owned(), 7)]
-        );
+        assert_eq!(values_and_seeds, [("parallel", 7), ("it's all", 7)]);
         assert!(failed_cases(&dir.path().join("no-such-run")).is_err());
-        let failing = Script::failing()
-            .entries
-            .into_iter()
-            .filter(|entry| !matches!(entry.event, Event::CaseStarted { .. }));
-        let lost: Vec<String> = failing
-            .map(|entry| serde_json::to_string(&entry).expect("JSON"))
-            .collect();
-        std::fs::write(dir.path().join("events.jsonl"), lost.join("\n") + "\n").expect("written");
-        let why = failed_cases(dir.path())
-            .expect_err("what failed is lost")
-            .to_string();
+    }
+
+    #[test]
+    fn a_record_that_has_lost_its_failed_case_is_refused() {
+        let mut entries = Script::failing().entries;
+        entries.retain(|entry| !matches!(entry.event, Event::CaseStarted { .. }));
+
+        let error = error_for(&entries);
+
         assert!(
-            why.contains("exit code 100, but no failed case is recorded"),
-            "{why}"
+            error.contains("exit code 100, but no failed case is recorded"),
+            "{error}"
         );
-        // a run that was stopped after its first case, which passed
-        let first = Script::matrix()
+    }
+
+    #[test]
+    fn a_run_that_was_stopped_after_a_passed_case_is_refused() {
+        let first_case: Vec<Entry> = Script::matrix()
             .entries
             .into_iter()
-            .take_while(|entry| !matches!(entry.event, Event::CaseStarted { index: 2, .. }));
-        let stopped: Vec<String> = first
-            .map(|entry| serde_json::to_string(&entry).expect("JSON"))
+            .take_while(|entry| !matches!(entry.event, Event::CaseStarted { index: 2, .. }))
             .collect();
-        std::fs::write(dir.path().join("events.jsonl"), stopped.join("\n") + "\n")
-            .expect("written");
-        let why = failed_cases(dir.path())
-            .expect_err("the others may have failed")
-            .to_string();
+
+        let error = error_for(&first_case);
+
         assert!(
-            why.contains("the run has no end") && why.contains("never started"),
-            "{why}"
+            error.contains("the run has no end") && error.contains("never started"),
+            "{error}"
         );
     }
 }

@@ -20,12 +20,11 @@ pub(crate) struct Line {
 /// `None` at the end of the file.
 pub(crate) fn read_line(reader: &mut impl BufRead) -> io::Result<Option<Line>> {
     let mut bytes = Vec::new();
-    if reader
+    let length = reader
         .by_ref()
         .take(MAX_LINE_BYTES)
-        .read_until(b'\n', &mut bytes)?
-        == 0
-    {
+        .read_until(b'\n', &mut bytes)?;
+    if length == 0 {
         return Ok(None);
     }
 

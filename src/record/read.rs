@@ -4,126 +4,33 @@ use std::io;
 use std::path::{Component, Path, PathBuf};
 
 use serde::Deserialize;
-use thiserror::Error;
 
+use super::EVENTS_FILE;
+use super::error::{DamagedLine, RebuildError};
 use super::json_lines::{Line, describe_error, read_line};
+use super::warnings::ReadWarnings;
 use crate::event::{Entry, Event, FORMAT, OLDEST_FORMAT};
-use crate::sys::clock::Stamp;
 use crate::sys::input;
 
-/// Why the files could not be recreated. The first value is the file.
-#[derive(Debug, Error)]
-pub enum RebuildError {
-    /// The events cannot be read.
-    #[error("cannot read {path}: {1}; name the artifacts folder of a run (`joinder get runs` lists them)", path = .0.display())]
-    Read(PathBuf, io::Error),
-    /// The events have another version's format; with the version that wrote it, in brackets.
-    #[error("{path} has format {1}, but this joinder reads formats {OLDEST_FORMAT} to {FORMAT}; use the version that wrote it{2}", path = .0.display())]
-    Format(PathBuf, u32, String),
-    /// The file contains no event; with the reason.
-    #[error("{path} contains no readable event: {1}", path = .0.display())]
-    Empty(PathBuf, String),
-    /// The file contains no case.
-    #[error("{path} contains no case that started, so there is nothing to show; any report page next to it is from another run", path = .0.display())]
-    NoCase(PathBuf),
-    /// Nothing in it failed.
-    #[error("{path} contains no failed case, so there is nothing to report", path = .0.display())]
-    NothingFailed(PathBuf),
-    /// Something failed, as the exit code says, but the event that says what is missing.
-    #[error("{path} is incomplete: the run ended with exit code {1}, but no failed case is recorded", path = .0.display())]
-    NotWhole(PathBuf, u8),
-    /// The readable events contain no failure, but they are incomplete.
-    #[error("{path} contains no failed case, but is incomplete: {doubts}", path = .0.display(), doubts = .1.join("; "))]
-    Doubtful(PathBuf, Vec<String>),
-    /// A case's folder is outside the run's folder.
-    #[error("{path} refers to the folder {1:?}, which is not part of this run: the file was changed, or is not joinder's", path = .0.display())]
-    Folder(PathBuf, String),
-    /// A file cannot be written.
-    #[error("cannot write {path}: {1}", path = .0.display())]
-    Write(PathBuf, io::Error),
-}
+const COMPRESSED_EVENTS_FILE: &str = "events.jsonl.gz";
 
+/// The keys of a record's first event that all formats have.
 #[derive(Deserialize)]
-struct Head {
+struct Header {
     format: u32,
     joinder: Option<String>,
 }
 
-/// Problems found while reading the events.
-pub struct Doubts {
-    pub(crate) last: Stamp,
-    unknown: usize,
-    damaged: usize,
-    /// Which is the first damaged line, and what is wrong with it.
-    first_damage: Option<String>,
-    torn: bool,
-    /// Missing sequence numbers.
-    missing: usize,
-    /// Events that are out of order.
-    astray: usize,
-}
-
-impl Doubts {
-    /// The problems as text, for a run that has ended or not.
-    pub(crate) fn words(&self, ended: bool) -> Vec<String> {
-        let Self {
-            unknown,
-            damaged,
-            torn,
-            missing,
-            astray,
-            ..
-        } = *self;
-        // skipped events also leave gaps in the numbers
-        let missing = missing.saturating_sub(unknown + damaged);
-        let count = |n: usize, one: &str, more: &str, what: &str| match n {
-            0 => None,
-            1 => Some(format!("1 event {one} {what}")),
-            _ => Some(format!("{n} events {more} {what}")),
-        };
-        let words = [
-            count(
-                unknown,
-                "is of a kind",
-                "are of kinds",
-                "that this version does not know; skipped",
-            ),
-            count(
-                damaged,
-                "is",
-                "are",
-                &format!(
-                    "damaged; skipped ({})",
-                    self.first_damage.as_deref().unwrap_or_default()
-                ),
-            ),
-            count(missing, "is", "are", "missing; the report is incomplete"),
-            count(
-                astray,
-                "is",
-                "are",
-                "repeated or out of order; the report may be wrong",
-            ),
-            torn.then(|| {
-                "the last line is incomplete: the run was killed, or is still going".into()
-            }),
-            (!ended).then(|| "the run has no end: it was killed, or is still going".into()),
-        ];
-        words.into_iter().flatten().collect()
-    }
-}
-
-/// Passes on each event of the run in `dir`, in order and without secrets, and returns problems with the events. None of them is trusted.
-///
-/// # Errors
-/// If the events cannot be used.
-pub fn events(dir: &Path, mut apply: impl FnMut(&Entry)) -> Result<Doubts, RebuildError> {
-    unmasked_events(dir, |entry| apply(&entry.masked()))
+/// Passes on each event of the run in `dir`, in order and without secrets. None of them is trusted.
+// RENAME: read_events
+pub fn events(dir: &Path, mut on_event: impl FnMut(&Entry)) -> Result<ReadWarnings, RebuildError> {
+    read_unmasked_events(dir, |entry| on_event(&entry.masked()))
 }
 
 /// The record in a run's folder. It may have been compressed since.
 pub fn events_file(dir: &Path) -> PathBuf {
-    let [plain, compressed] = ["events.jsonl", "events.jsonl.gz"].map(|name| dir.join(name));
+    let plain = dir.join(EVENTS_FILE);
+    let compressed = dir.join(COMPRESSED_EVENTS_FILE);
     if !plain.exists() && compressed.exists() {
         compressed
     } else {
@@ -131,81 +38,204 @@ pub fn events_file(dir: &Path) -> PathBuf {
     }
 }
 
-/// The same with the secrets that joinder 0.2.0 has recorded. Not for output.
-pub(crate) fn unmasked_events(
+/// Passes on each event with the secrets that joinder 0.2.0 has recorded. Not for output.
+pub(super) fn read_unmasked_events(
     dir: &Path,
-    mut apply: impl FnMut(Entry),
-) -> Result<Doubts, RebuildError> {
-    let path = events_file(dir);
-    let failed = |e| RebuildError::Read(path.clone(), e);
-    let mut reader = input::open(&path).map_err(failed)?;
-    let (mut unknown, mut damaged, mut missing, mut astray, mut torn) = (0, 0, 0_usize, 0, false);
-    let (mut highest, mut last) = (0, None);
-    let mut first_damage = None;
-    let mut line_number = 0;
-    while let Some(Line { bytes, is_complete }) = read_line(&mut reader).map_err(failed)? {
-        line_number += 1;
-        if last.is_none()
-            && let Ok(head) = serde_json::from_slice::<Head>(&bytes)
-            && !(OLDEST_FORMAT..=FORMAT).contains(&head.format)
-        {
-            return Err(RebuildError::Format(
-                path,
-                head.format,
-                head.joinder
-                    .map(|version| format!(" ({version})"))
-                    .unwrap_or_default(),
-            ));
+    mut on_event: impl FnMut(Entry),
+) -> Result<ReadWarnings, RebuildError> {
+    let mut parser = LineParser {
+        path: events_file(dir),
+        ..LineParser::default()
+    };
+    let mut file = input::open(&parser.path).map_err(|cause| parser.read_error(cause))?;
+
+    while let Some(line) = read_line(&mut file).map_err(|cause| parser.read_error(cause))? {
+        if let Some(entry) = parser.parse(&line)? {
+            on_event(entry);
         }
-        match serde_json::from_slice::<Entry>(&bytes) {
-            Ok(told) => {
-                last = Some(told.at);
-                if told.seq > highest {
-                    missing = missing.saturating_add(
-                        usize::try_from(told.seq - highest - 1).unwrap_or(usize::MAX),
-                    );
-                    highest = told.seq;
-                } else {
-                    astray += 1;
-                }
-                if let Event::CaseStarted { folder, .. } = &told.event
-                    && !Path::new(folder)
-                        .components()
-                        .all(|part| matches!(part, Component::Normal(_)))
-                {
-                    return Err(RebuildError::Folder(path, folder.clone()));
-                }
-                apply(told);
+    }
+    parser.finish()
+}
+
+/// Turns the lines of one record into events, and counts what is wrong with them.
+#[derive(Default)]
+struct LineParser {
+    path: PathBuf,
+    line_number: usize,
+    has_read_event: bool,
+    highest_seq: u64,
+    warnings: ReadWarnings,
+}
+
+impl LineParser {
+    /// `None` if the line is skipped.
+    fn parse(&mut self, line: &Line) -> Result<Option<Entry>, RebuildError> {
+        self.line_number += 1;
+        if !self.has_read_event {
+            self.check_format(line)?;
+        }
+
+        match serde_json::from_slice::<Entry>(&line.bytes) {
+            Ok(entry) => {
+                self.has_read_event = true;
+                self.track_sequence(entry.seq);
+                self.check_case_folder(&entry.event)?;
+                Ok(Some(entry))
             }
-            Err(_) if bytes.trim_ascii().is_empty() => {}
-            Err(e) if !is_complete && (last.is_some() || e.is_eof()) => torn = true,
-            // serde's text for an unknown variant
-            Err(e) if e.to_string().starts_with("unknown variant") => unknown += 1,
-            Err(e) => {
-                damaged += 1;
-                first_damage.get_or_insert_with(|| {
-                    format!("line {line_number}: {}", describe_error(&bytes, &e))
-                });
+            Err(error) => {
+                self.count_unreadable(line, &error);
+                Ok(None)
             }
         }
     }
 
-    let Some(last) = last else {
-        let cause = match first_damage {
-            Some(damage) => damage,
-            None if unknown > 0 => "this version knows none of their kinds".to_owned(),
-            None if torn => "its only line is incomplete".to_owned(),
-            None => "it is empty".to_owned(),
+    fn check_format(&self, line: &Line) -> Result<(), RebuildError> {
+        match serde_json::from_slice::<Header>(&line.bytes) {
+            Ok(header) if !(OLDEST_FORMAT..=FORMAT).contains(&header.format) => {
+                Err(RebuildError::UnsupportedFormat {
+                    path: self.path.clone(),
+                    format: header.format,
+                    written_by: header.joinder,
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn track_sequence(&mut self, seq: u64) {
+        if seq <= self.highest_seq {
+            self.warnings.out_of_order_events += 1;
+            return;
+        }
+
+        let skipped = usize::try_from(seq - self.highest_seq - 1).unwrap_or(usize::MAX);
+        self.warnings.skipped_numbers = self.warnings.skipped_numbers.saturating_add(skipped);
+        self.highest_seq = seq;
+    }
+
+    /// Reports are written into a case's folder, so it must be below that of the run.
+    fn check_case_folder(&self, event: &Event) -> Result<(), RebuildError> {
+        let Event::CaseStarted { folder, .. } = event else {
+            return Ok(());
         };
-        return Err(RebuildError::Empty(path, cause));
-    };
-    Ok(Doubts {
-        last,
-        unknown,
-        damaged,
-        first_damage,
-        torn,
-        missing,
-        astray,
-    })
+
+        let is_inside_run = Path::new(folder)
+            .components()
+            .all(|part| matches!(part, Component::Normal(_)));
+        if is_inside_run {
+            Ok(())
+        } else {
+            Err(RebuildError::FolderOutsideRun {
+                path: self.path.clone(),
+                folder: folder.clone(),
+            })
+        }
+    }
+
+    fn count_unreadable(&mut self, line: &Line, error: &serde_json::Error) {
+        if line.bytes.trim_ascii().is_empty() {
+            return;
+        }
+
+        if !line.is_complete && (self.has_read_event || error.is_eof()) {
+            self.warnings.is_last_line_incomplete = true;
+        } else if is_unknown_variant(error) {
+            self.warnings.unknown_events += 1;
+        } else {
+            self.warnings.damaged_lines += 1;
+            self.warnings
+                .first_damaged_line
+                .get_or_insert_with(|| DamagedLine {
+                    number: self.line_number,
+                    problem: describe_error(&line.bytes, error),
+                });
+        }
+    }
+
+    fn read_error(&self, cause: io::Error) -> RebuildError {
+        RebuildError::Read {
+            path: self.path.clone(),
+            cause,
+        }
+    }
+
+    fn finish(self) -> Result<ReadWarnings, RebuildError> {
+        if self.has_read_event {
+            return Ok(self.warnings);
+        }
+        Err(RebuildError::NoEvent {
+            path: self.path,
+            reason: self.warnings.into_no_event_reason(),
+        })
+    }
+}
+
+/// serde has no other way to say so than its text.
+fn is_unknown_variant(error: &serde_json::Error) -> bool {
+    error.to_string().starts_with("unknown variant")
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::sys::stat::Mode;
+
+    use super::*;
+    use crate::record::fixture::{json_lines, record_text, run_folder};
+    use crate::state::fixture::Script;
+    use crate::sys::arbitrary::check_texts;
+
+    fn warnings_for(lines: &[String]) -> Vec<String> {
+        let dir = run_folder(&(lines.join("\n") + "\n"));
+        events(dir.path(), |_| {}).expect("read").messages(true)
+    }
+
+    #[test]
+    fn lines_that_are_lost_doubled_or_moved_are_noticed_by_their_numbers() {
+        let lines = json_lines(&Script::passing().entries);
+        assert_eq!(warnings_for(&lines), [""; 0]);
+
+        let with_blank_lines: Vec<String> = lines.iter().map(|line| format!("{line}\n")).collect();
+        assert_eq!(warnings_for(&with_blank_lines), [""; 0], "blank lines");
+
+        let lost = [&lines[..4], &lines[6..]].concat();
+        assert_eq!(
+            warnings_for(&lost),
+            ["2 events are missing; the report is incomplete"]
+        );
+
+        let doubled = [&lines[..5], &lines[4..]].concat();
+        assert_eq!(
+            warnings_for(&doubled),
+            ["1 event is repeated or out of order; the report may be wrong"]
+        );
+    }
+
+    #[test]
+    fn a_fifo_in_place_of_the_events_is_refused_and_not_waited_for() {
+        let dir = tempfile::tempdir().expect("a folder");
+        nix::unistd::mkfifo(&dir.path().join(EVENTS_FILE), Mode::S_IRWXU).expect("made");
+
+        let error = events(dir.path(), |_| {}).expect_err("refused").to_string();
+
+        assert!(error.contains("events.jsonl is no regular file"), "{error}");
+    }
+
+    #[test]
+    fn events_are_read_as_they_were_written_whatever_their_texts() {
+        let record = record_text(&Script::failing().entries);
+        let task_name = r#""name":"join""#;
+        assert!(record.contains(task_name));
+
+        check_texts(50, |text| {
+            let other_name = format!(r#""name":{}"#, serde_json::Value::from(text));
+            let written = record.replace(task_name, &other_name);
+            let dir = run_folder(&written);
+
+            let mut entries = Vec::new();
+            let warnings = read_unmasked_events(dir.path(), |entry| entries.push(entry));
+
+            assert_eq!(warnings.expect("read").messages(true), [""; 0]);
+            assert_eq!(record_text(&entries), written);
+        });
+    }
 }

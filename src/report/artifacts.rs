@@ -1,179 +1,153 @@
-//! The artifacts folder: `events.jsonl` with every event, one JSON object per line, and the files that are made from the events.
+//! The artifacts folder: the record of a run, and the files that are made from its events.
 
-use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
-use std::os::unix::fs::MetadataExt;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
-use super::case_files::{Drawn, of_case, of_run};
+use thiserror::Error;
+
+use super::case_files::{ReportFile, render_case_files, render_junit_file, render_run_files};
 use super::ci::junit;
-use super::task_logs::Logs;
+use super::task_logs::TaskLogs;
 use crate::event::{Entry, Event};
 use crate::ledger::file::Ledger;
+use crate::record::{FinishError, RecordWriter};
 use crate::state::{Case, State};
-use crate::sys::file::{replaceable, write_atomic};
 
 /// Up to this many tasks, a killed run leaves a JUnit file with all that it had done.
 const ALWAYS_CURRENT_TASKS: usize = 100;
 
-/// Says what could not be written.
-fn failed(path: &Path) -> impl Fn(io::Error) -> io::Error {
-    move |e| {
-        io::Error::new(
-            e.kind(),
-            format!("cannot write artifacts to {}: {e}", path.display()),
-        )
-    }
+/// Why a run's artifacts are incomplete.
+#[derive(Debug, Error)]
+pub(super) enum ArtifactsError {
+    #[error("{dir}: {source}")]
+    Write { dir: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Record(#[from] FinishError),
 }
 
-/// A run's artifacts.
+/// Writes a run's artifacts. An error does not end the run; the first one is reported at its end.
+// RENAME: ArtifactsWriter
 pub struct Artifacts {
     dir: PathBuf,
-    events: BufWriter<File>,
-    logs: Logs,
+    record: RecordWriter,
+    logs: TaskLogs,
     ledger: Option<Ledger>,
     junit_changes: usize,
-    failed: Option<String>,
+    first_error: Option<io::Error>,
 }
 
 impl Artifacts {
     /// Creates the folder if needed, and starts `events.jsonl` in it.
-    ///
-    /// # Errors
-    /// If the folder or file cannot be created, or the file's name is taken by something else.
     pub fn create(dir: &Path) -> io::Result<Self> {
-        fs::create_dir_all(dir).map_err(failed(dir))?;
-        let events = dir.join("events.jsonl");
-        replaceable(&events).map_err(failed(dir))?;
-        let file = File::create(events).map_err(failed(dir))?;
+        fs::create_dir_all(dir).map_err(|error| with_path(&error, dir))?;
+        let record = RecordWriter::create(dir).map_err(|error| with_path(&error, dir))?;
+
         Ok(Self {
             dir: dir.to_owned(),
-            events: BufWriter::new(file),
-            logs: Logs::new(dir),
+            record,
+            logs: TaskLogs::new(dir),
             ledger: None,
             junit_changes: 0,
-            failed: None,
+            first_error: None,
         })
     }
 
-    /// Also appends each round to a ledger.
-    ///
-    /// # Errors
-    /// If the file cannot be opened or created.
+    /// From now on, also appends each round to this ledger.
+    // RENAME: open_ledger
     pub fn append_rounds(&mut self, path: &Path) -> io::Result<()> {
-        self.ledger = Some(Ledger::open(path).map_err(failed(path))?);
+        let ledger = Ledger::open(path).map_err(|error| with_path(&error, path))?;
+        self.ledger = Some(ledger);
         Ok(())
     }
 
     /// Records an event and updates the other files; `run` already includes it.
-    pub(super) fn keep(&mut self, entry: &Entry, run: &State) {
-        let written = serde_json::to_writer(&mut self.events, entry)
-            .map_err(io::Error::from)
-            .and_then(|()| self.events.write_all(b"\n"))
-            .and_then(|()| self.events.flush());
-        self.note(written);
+    pub(super) fn write_event(&mut self, entry: &Entry, run: &State) {
+        let result = self.record.append(entry);
+        self.remember_error(result);
+
         // Before the next case's files, because both may use the same folder.
         if let Some(case) = run.just_ended() {
-            if let Some(ledger) = &mut self.ledger {
-                let written = ledger.append(run, case);
-                self.note(written);
-            }
-            self.put(of_case(run, case, entry.at));
+            self.write_ended_case(entry, run, case);
         }
         if let Some(case) = &run.case {
-            if junit::changes(&entry.event) && self.is_junit_due(case) {
-                self.put([(
-                    Path::new(&case.folder).join(junit::FILE),
-                    junit::xml(case, entry.at),
-                )]);
+            self.update_running_case(entry, case);
+        }
+
+        if let Event::RunFinished { exit, took } = &entry.event
+            && run.done.is_empty()
+        {
+            self.write_file(ReportFile {
+                path: junit::FILE_NAME.into(),
+                content: junit::render_run_without_case(*exit, *took),
+            });
+        }
+    }
+
+    /// Writes the files about the whole run, and returns the folder.
+    pub(super) fn finish(&mut self, run: &State) -> Result<PathBuf, ArtifactsError> {
+        for file in render_run_files(run) {
+            self.write_file(file);
+        }
+        let record_result = self.record.finish();
+
+        if let Some(source) = self.first_error.take() {
+            return Err(ArtifactsError::Write {
+                dir: self.dir.clone(),
+                source,
+            });
+        }
+        record_result?;
+        Ok(self.dir.clone())
+    }
+
+    fn write_ended_case(&mut self, entry: &Entry, run: &State, case: &Case) {
+        if let Some(ledger) = &mut self.ledger {
+            let result = ledger.append(run, case);
+            self.remember_error(result);
+        }
+        for file in render_case_files(run, case, entry.at) {
+            self.write_file(file);
+        }
+    }
+
+    fn update_running_case(&mut self, entry: &Entry, case: &Case) {
+        if junit::is_changed_by(&entry.event) {
+            self.junit_changes += 1;
+            if self
+                .junit_changes
+                .is_multiple_of(changes_per_junit_write(case))
+            {
+                self.write_file(render_junit_file(case, entry.at));
             }
-            let written = self.logs.apply(entry, case);
-            self.note(written);
         }
-        if let (Event::RunFinished { exit, took }, true) = (&entry.event, run.done.is_empty()) {
-            self.put([(
-                PathBuf::from(junit::FILE),
-                junit::without_case(*exit, *took),
-            )]);
-        }
+
+        let result = self.logs.apply(entry, case);
+        self.remember_error(result);
     }
 
-    /// Counts a change of the JUnit file. Writing it takes longer the more tasks it has, so a long case writes it less often.
-    fn is_junit_due(&mut self, case: &Case) -> bool {
-        self.junit_changes += 1;
-        let interval = if case.tasks.len() <= ALWAYS_CURRENT_TASKS {
-            1
-        } else {
-            case.tasks.len() / 10
-        };
-        self.junit_changes.is_multiple_of(interval)
+    fn write_file(&mut self, file: ReportFile) {
+        let result = file.write_into(&self.dir);
+        self.remember_error(result);
     }
 
-    /// Writes each file completely, or leaves the old one unchanged.
-    fn put(&mut self, files: impl IntoIterator<Item = Drawn>) {
-        for (name, bytes) in files {
-            let written = bytes.and_then(|bytes| write_atomic(&self.dir.join(name), &bytes, 0o644));
-            self.note(written);
-        }
-    }
-
-    /// Is the open file still the one in the folder?
-    fn is_there(&self) -> Result<(), String> {
-        let path = self.dir.join("events.jsonl");
-        let same = |there: fs::Metadata| {
-            self.events
-                .get_ref()
-                .metadata()
-                .is_ok_and(|own| (own.dev(), own.ino()) == (there.dev(), there.ino()))
-        };
-        if fs::metadata(&path).is_ok_and(same) {
-            Ok(())
-        } else {
-            Err(format!(
-                "{} was removed while it was being written",
-                path.display()
-            ))
-        }
-    }
-
-    /// Keeps the first reason why something is missing.
-    fn note(&mut self, written: io::Result<()>) {
-        if let Err(e) = written {
-            self.failed.get_or_insert(e.to_string());
-        }
-    }
-
-    /// Writes the files about the whole run; returns the path of the artifacts, or why something is missing.
-    pub(super) fn finish(&mut self, run: &State) -> Result<PathBuf, String> {
-        self.put(of_run(run));
-        let flushed = self
-            .events
-            .flush()
-            .map_err(|e| e.to_string())
-            .and_then(|()| self.is_there());
-        match self.failed.take() {
-            Some(why) => Err(format!("{}: {why}", self.dir.display())),
-            None => flushed.map(|()| self.dir.clone()),
+    fn remember_error(&mut self, result: io::Result<()>) {
+        if let Err(error) = result {
+            self.first_error.get_or_insert(error);
         }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn events_go_to_a_regular_file_only() {
-        let dir = tempfile::tempdir().expect("a folder");
-        // a device, because a FIFO would block a failing test
-        std::os::unix::fs::symlink("/dev/null", dir.path().join("events.jsonl")).expect("linked");
-        let refused = Artifacts::create(dir.path())
-            .err()
-            .expect("a device")
-            .to_string();
-        assert!(
-            refused.ends_with("events.jsonl is no regular file"),
-            "{refused}"
-        );
+/// Writing the JUnit file takes longer the more tasks it has, so a long case writes it less often.
+fn changes_per_junit_write(case: &Case) -> usize {
+    if case.tasks.len() <= ALWAYS_CURRENT_TASKS {
+        1
+    } else {
+        case.tasks.len() / 10
     }
+}
+
+fn with_path(error: &io::Error, path: &Path) -> io::Error {
+    let message = format!("cannot write artifacts to {}: {error}", path.display());
+    io::Error::new(error.kind(), message)
 }

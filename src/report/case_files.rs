@@ -3,42 +3,62 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use super::case_queries::is_one_of_several;
 use super::ci::junit;
 use super::{html, trace};
 use crate::state::{Case, State};
 use crate::sys::clock::Stamp;
+use crate::sys::file::write_atomic;
 
-/// A file's path below the run's folder, and its content.
-pub(super) type Drawn = (PathBuf, io::Result<Vec<u8>>);
+pub(super) struct ReportFile {
+    /// Relative to the run's folder.
+    pub(super) path: PathBuf,
+    pub(super) content: io::Result<Vec<u8>>,
+}
+
+impl ReportFile {
+    fn in_case_folder(case: &Case, name: &str, content: io::Result<Vec<u8>>) -> Self {
+        Self {
+            path: Path::new(&case.folder).join(name),
+            content,
+        }
+    }
+
+    /// Writes the file completely, or leaves the old one unchanged.
+    pub(super) fn write_into(self, run_dir: &Path) -> io::Result<()> {
+        write_atomic(&run_dir.join(self.path), &self.content?, 0o644)
+    }
+}
 
 /// The files of a case that has just ended or was interrupted.
-pub(super) fn of_case(run: &State, case: &Case, now: Stamp) -> Vec<Drawn> {
-    let mut files = vec![(
-        Path::new(&case.folder).join(junit::FILE),
-        junit::xml(case, now),
-    )];
-    files.extend(pages(run, case));
+pub(super) fn render_case_files(run: &State, case: &Case, now: Stamp) -> Vec<ReportFile> {
+    let mut files = vec![render_junit_file(case, now)];
+    files.extend(render_page_and_trace(run, case));
     files
 }
 
-/// The files about the whole run. The last case's page is written again, because the exit code is now known.
-pub(super) fn of_run(run: &State) -> Vec<Drawn> {
-    let mut files: Vec<Drawn> = run
-        .cases()
-        .last()
-        .into_iter()
-        .flat_map(|case| pages(run, case))
-        .collect();
-    if run.cases().any(|case| case.of > 1) {
-        files.push((html::INDEX.into(), html::index(run)));
+/// The files about the whole run. The last case's page is among them, because it shows the exit code.
+pub(super) fn render_run_files(run: &State) -> Vec<ReportFile> {
+    let mut files = Vec::new();
+    if let Some(case) = run.cases().last() {
+        files.extend(render_page_and_trace(run, case));
+    }
+    if run.cases().any(is_one_of_several) {
+        files.push(ReportFile {
+            path: html::INDEX_FILE.into(),
+            content: html::render_index(run),
+        });
     }
     files
 }
 
-fn pages(run: &State, case: &Case) -> [Drawn; 2] {
-    let folder = Path::new(&case.folder);
+pub(super) fn render_junit_file(case: &Case, now: Stamp) -> ReportFile {
+    ReportFile::in_case_folder(case, junit::FILE_NAME, junit::render_case(case, now))
+}
+
+fn render_page_and_trace(run: &State, case: &Case) -> [ReportFile; 2] {
     [
-        (folder.join(html::FILE), html::page(run, case)),
-        (folder.join(trace::FILE), trace::json(run, case)),
+        ReportFile::in_case_folder(case, html::PAGE_FILE, html::render_page(run, case)),
+        ReportFile::in_case_folder(case, trace::FILE_NAME, trace::render_trace(run, case)),
     ]
 }

@@ -5,94 +5,100 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
-use super::html;
-use super::html::{COMPARISON, CaseState};
-use crate::record::read::{RebuildError, events};
+use super::html::{COMPARISON_FILE, CaseState, render_comparison};
+use crate::record::{RebuildError, events};
 use crate::state::State;
 use crate::sys::file::write_atomic;
 
-/// The result of comparing two runs.
 #[derive(Debug)]
-pub struct Compared {
-    /// The page of the first case that both have.
+pub struct RunComparison {
+    /// The page of the first case that both runs have.
     pub page: PathBuf,
     /// Problems with the events of the other run.
+    // RENAME: warnings
     pub doubts: Vec<String>,
 }
 
-/// Why two runs cannot be compared.
 #[derive(Debug, Error)]
 pub enum CompareError {
-    /// The events of one of them cannot be used.
     #[error(transparent)]
     Events(#[from] RebuildError),
-    /// No two of their cases belong together.
     #[error(
         "{0} and {1} have no case in common; name two runs of the same workflow, or two runs with one case each"
     )]
     NothingInCommon(PathBuf, PathBuf),
-    /// A page cannot be written.
     #[error("cannot write {0}: {1}")]
     Write(PathBuf, #[source] io::Error),
 }
 
 /// Compares cases of the same name, and writes the pages into `dir`. Two runs of one case each are compared whatever their names are.
-///
-/// # Errors
-/// [`CompareError`].
-pub fn compare(dir: &Path, other_dir: &Path) -> Result<Compared, CompareError> {
-    let (run, other_run) = (Run::read(dir)?, Run::read(other_dir)?);
+// RENAME: compare_runs
+pub fn compare(dir: &Path, other_dir: &Path) -> Result<RunComparison, CompareError> {
+    let run = RecordedRun::read(dir)?;
+    let other_run = RecordedRun::read(other_dir)?;
     let is_one_pair = run.cases.len() == 1 && other_run.cases.len() == 1;
 
     let mut first_page = None;
     for state in &run.cases {
-        let Some(other) = other_run
+        let counterpart = other_run
             .cases
             .iter()
-            .find(|other| is_one_pair || other.case.name == state.case.name)
-        else {
+            .find(|other| is_one_pair || other.case.name == state.case.name);
+        let Some(counterpart) = counterpart else {
             continue;
         };
 
-        let path = dir.join(&state.case.folder).join(COMPARISON);
-        let written =
-            html::compare(state, other).and_then(|page| write_atomic(&path, &page, 0o644));
-        written.map_err(|error| CompareError::Write(path.clone(), error))?;
+        let path = dir.join(&state.case.folder).join(COMPARISON_FILE);
+        render_comparison(state, counterpart)
+            .and_then(|page| write_atomic(&path, &page, 0o644))
+            .map_err(|error| CompareError::Write(path.clone(), error))?;
         first_page.get_or_insert(path);
     }
 
-    let page = first_page
-        .ok_or_else(|| CompareError::NothingInCommon(dir.to_owned(), other_dir.to_owned()))?;
-    let doubts = other_run
-        .doubts
+    let Some(page) = first_page else {
+        return Err(CompareError::NothingInCommon(
+            dir.to_owned(),
+            other_dir.to_owned(),
+        ));
+    };
+    let warnings = other_run
+        .warnings
         .iter()
-        .map(|doubt| format!("{}: {doubt}", other_dir.display()))
+        .map(|warning| format!("{}: {warning}", other_dir.display()))
         .collect();
-    Ok(Compared { page, doubts })
+    Ok(RunComparison {
+        page,
+        doubts: warnings,
+    })
 }
 
-struct Run {
+struct RecordedRun {
     cases: Vec<CaseState>,
-    doubts: Vec<String>,
+    warnings: Vec<String>,
 }
 
-impl Run {
+impl RecordedRun {
     fn read(dir: &Path) -> Result<Self, RebuildError> {
         let mut state = State::default();
         let mut cases = Vec::new();
-        let doubts = events(dir, |entry| {
+        let warnings = events(dir, |entry| {
             state.apply(entry);
-            cases.extend(state.just_ended().map(|case| CaseState::new(&state, case)));
+            if let Some(case) = state.just_ended() {
+                cases.push(CaseState::new(&state, case));
+            }
         })?;
 
         // the case of a run that was killed has no end
-        cases.extend(state.case.as_ref().map(|case| CaseState::new(&state, case)));
+        if let Some(case) = &state.case {
+            cases.push(CaseState::new(&state, case));
+        }
         for case in &mut cases {
             case.run.finished = state.finished;
         }
+
         Ok(Self {
             cases,
-            doubts: doubts.words(state.finished.is_some()),
+            warnings: warnings.messages(state.finished.is_some()),
         })
     }
 }
@@ -102,34 +108,32 @@ mod tests {
     use std::fs;
 
     use super::*;
+    use crate::record::fixture::{json_lines, run_folder};
     use crate::state::fixture::Script;
 
     fn record(script: &Script) -> tempfile::TempDir {
-        let dir = tempfile::tempdir().expect("a folder");
-        let lines: Vec<String> = script
-            .entries
-            .iter()
-            .map(|entry| serde_json::to_string(entry).expect("JSON"))
-            .collect();
-        fs::write(dir.path().join("events.jsonl"), lines.join("\n")).expect("written");
-        dir
+        run_folder(&json_lines(&script.entries).join("\n"))
+    }
+
+    fn comparison_page(dir: &Path, other_dir: &Path) -> String {
+        let comparison = compare(dir, other_dir).expect("compared");
+        fs::read_to_string(comparison.page).expect("written")
     }
 
     #[test]
     fn only_rows_whose_verdicts_differ_are_marked() {
-        let (passing, failing) = (record(&Script::passing()), record(&Script::failing()));
-        let page = |other: &Path| {
-            fs::read_to_string(compare(passing.path(), other).expect("compared").page)
-                .expect("written")
-        };
+        let passing = record(&Script::passing());
+        let failing = record(&Script::failing());
+        let marked_row = r#"<tr class="differs">"#;
 
-        assert!(page(failing.path()).contains(r#"<tr class="differs">"#));
-        assert!(!page(passing.path()).contains(r#"<tr class="differs">"#));
+        assert!(comparison_page(passing.path(), failing.path()).contains(marked_row));
+        assert!(!comparison_page(passing.path(), passing.path()).contains(marked_row));
     }
 
     #[test]
     fn runs_with_several_cases_are_compared_case_by_case() {
-        let (matrix, single) = (record(&Script::matrix()), record(&Script::passing()));
+        let matrix = record(&Script::matrix());
+        let single = record(&Script::passing());
 
         let compared = compare(matrix.path(), matrix.path()).expect("compared");
         assert_eq!(compared.page, matrix.path().join("01-case/compare.html"));

@@ -4,90 +4,116 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
 use std::path::Path;
+use std::time::Duration;
 
-use crate::event::{Entry, Event, FaultMoment, INVARIANTS, Moment, Verdict};
-use crate::record::read::{RebuildError, events};
+use super::case_queries::task_verdicts;
+use crate::event::{Entry, Event, FaultMoment, INVARIANTS, Judgement, Moment, Verdict};
+use crate::record::{EVENTS_FILE, RebuildError, events};
 use crate::state::{Case, CaseEnd, State};
 use crate::sys::clock::{Stamp, human};
 use crate::sys::shell;
 use crate::text::markdown::{code_block, code_cell, markdown};
-use crate::text::style::unless_empty;
+use crate::text::style::surround_nonempty;
 
-/// How many of kubeadm's last lines are shown.
-const LINES: usize = 20;
-/// Rows of the table of what happened; later ones are left out.
-const ROWS: usize = 100;
+const MAX_KUBEADM_LINES: usize = 20;
+/// Later rows of the table of what happened are left out.
+const MAX_HISTORY_ROWS: usize = 100;
 
-/// What has happened in a case: time, node, and Markdown.
-#[derive(Default)]
-struct Course {
-    rows: Vec<(Stamp, String, String)>,
-    /// kubeadm's last lines by node.
-    lines: BTreeMap<String, VecDeque<String>>,
-    /// The first node on which kubeadm failed.
-    failed: Option<String>,
-}
-
-/// The first failed case of the run in `dir` as Markdown, and problems with the events.
+/// The first failed case of the run in `dir` as Markdown, and warnings about its record.
 ///
 /// # Errors
 /// If the events cannot be used, or contain no failure.
+// RENAME: render_issue
 pub fn issue(dir: &Path) -> Result<(String, Vec<String>), RebuildError> {
-    let (mut run, mut course, mut found) = (State::default(), Course::default(), None);
-    let mut highest = 0;
-    let doubts = events(dir, |entry| {
+    let mut search = FailureSearch::default();
+    let read_warnings = events(dir, |entry| search.apply(entry))?;
+    let warnings = read_warnings.messages(search.run.finished.is_some());
+
+    if let Some(failure) = search.first_failure() {
+        return Ok((failure.to_markdown(), warnings));
+    }
+
+    let path = dir.join(EVENTS_FILE);
+    if warnings.is_empty() {
+        Err(RebuildError::NothingFailed { path })
+    } else {
+        Err(RebuildError::IncompleteWithoutFailure { path, warnings })
+    }
+}
+
+/// Replays a run, and remembers its first failed case.
+#[derive(Default)]
+struct FailureSearch {
+    run: State,
+    highest_seq: u64,
+    current_history: CaseHistory,
+    first_failed: Option<(Case, CaseHistory)>,
+}
+
+impl FailureSearch {
+    fn apply(&mut self, entry: &Entry) {
         // a repeated case would be counted twice
-        if entry.seq <= highest {
+        if entry.seq <= self.highest_seq {
             return;
         }
-        highest = entry.seq;
-        run.apply(entry);
+        self.highest_seq = entry.seq;
+        self.run.apply(entry);
+
         if let Event::CaseStarted { .. } = entry.event {
-            course = Course::default();
+            self.current_history = CaseHistory::default();
         }
-        course.add(entry);
-        if let Some(case) = run
-            .just_ended()
-            .filter(|case| found.is_none() && case.end() == CaseEnd::Failed)
+        self.current_history.apply(entry);
+
+        if self.first_failed.is_none()
+            && let Some(case) = self.run.just_ended()
+            && case.end() == CaseEnd::Failed
         {
-            found = Some((case.clone(), std::mem::take(&mut course)));
+            self.first_failed = Some((case.clone(), std::mem::take(&mut self.current_history)));
         }
-    })?;
-    let (path, doubts) = (
-        dir.join("events.jsonl"),
-        doubts.words(run.finished.is_some()),
-    );
-    match found.or_else(|| Some((unfinished_failure(&run)?.clone(), course))) {
-        Some((case, course)) => Ok((written(&run, &case, &course), doubts)),
-        None if doubts.is_empty() => Err(RebuildError::NothingFailed(path)),
-        None => Err(RebuildError::Doubtful(path, doubts)),
+    }
+
+    fn first_failure(&self) -> Option<Failure<'_>> {
+        let (case, history) = match &self.first_failed {
+            Some((case, history)) => (case, history),
+            None => (unfinished_failed_case(&self.run)?, &self.current_history),
+        };
+        Some(Failure {
+            run: &self.run,
+            case,
+            history,
+        })
     }
 }
 
 /// The case that had failed but not ended when the run was killed.
-fn unfinished_failure(run: &State) -> Option<&Case> {
+fn unfinished_failed_case(run: &State) -> Option<&Case> {
     run.case
         .as_ref()
         .filter(|case| case.end() == CaseEnd::Failed)
 }
 
-impl Course {
-    fn add(&mut self, entry: &Entry) {
-        let (node, what) = match &entry.event {
-            Event::KubeadmLine { node, line, .. } => {
-                let lines = self.lines.entry(node.clone()).or_default();
-                // with a high verbosity, kubeadm ends with a stack trace: a function, then its file
-                if line.starts_with(char::is_whitespace) && line.contains(".go:") {
-                    lines.pop_back();
-                    return;
-                }
-                lines.push_back(line.clone());
-                if lines.len() > LINES {
-                    lines.pop_front();
-                }
-                return;
+/// What kubeadm, etcd and faults have done in a case.
+#[derive(Default)]
+struct CaseHistory {
+    rows: Vec<HistoryRow>,
+    kubeadm_lines_by_node: BTreeMap<String, VecDeque<String>>,
+    /// The first node on which kubeadm failed.
+    failed_node: Option<String>,
+}
+
+struct HistoryRow {
+    time: Stamp,
+    node: String,
+    markdown: String,
+}
+
+impl CaseHistory {
+    fn apply(&mut self, entry: &Entry) {
+        match &entry.event {
+            Event::KubeadmLine { node, line, .. } => self.add_kubeadm_line(node, line),
+            Event::KubeadmStarted { node, argv } => {
+                self.add_row(entry.at, node, code_cell(&shell::line(argv)));
             }
-            Event::KubeadmStarted { node, argv } => (node.clone(), code_cell(&shell::line(argv))),
             Event::KubeadmFinished {
                 node,
                 code,
@@ -95,224 +121,302 @@ impl Course {
                 took,
                 ..
             } => {
-                let took = human(*took);
-                let end = match (error, code) {
-                    (None, Some(0)) => format!("kubeadm has finished after {took}"),
-                    (None, Some(code)) => {
-                        format!("**kubeadm fails** after {took} with exit code {code}")
-                    }
-                    (None, None) => format!(
-                        "**kubeadm has not finished** after {took}: it is stopped, or its node is lost"
-                    ),
-                    (Some(error), _) => {
-                        format!("**kubeadm fails** after {took}: {}", markdown(error))
-                    }
-                };
                 if *code != Some(0) {
-                    self.failed.get_or_insert_with(|| node.clone());
+                    self.failed_node.get_or_insert_with(|| node.clone());
                 }
-                (node.clone(), end)
+                self.add_row(
+                    entry.at,
+                    node,
+                    describe_kubeadm_end(*code, error.as_deref(), *took),
+                );
             }
             Event::Member {
                 id, name, moment, ..
             } => {
-                let what = match moment {
-                    Moment::Announced => "is added as a learner",
-                    Moment::Founded => "is a voter",
-                    Moment::Started => "has started",
-                    Moment::Promoted => "becomes a voter",
-                    Moment::Removed => "is removed",
-                    Moment::PeerActive | Moment::CaughtUp | Moment::GatePassed => return,
-                };
-                (name.clone(), format!("etcd: member {id} {what}"))
+                if let Some(change) = describe_membership_change(*moment) {
+                    self.add_row(entry.at, name, format!("etcd: member {id} {change}"));
+                }
             }
             Event::Fault {
                 node,
                 what,
                 moment: FaultMoment::Done { .. },
                 ..
-            } => (node.clone(), format!("fault: {}", markdown(what))),
-            _ => return,
-        };
-        if self.rows.len() < ROWS {
-            self.rows.push((entry.at, node, what));
+            } => self.add_row(entry.at, node, format!("fault: {}", markdown(what))),
+            _ => {}
+        }
+    }
+
+    fn add_row(&mut self, time: Stamp, node: &str, markdown: String) {
+        if self.rows.len() < MAX_HISTORY_ROWS {
+            self.rows.push(HistoryRow {
+                time,
+                node: node.to_owned(),
+                markdown,
+            });
+        }
+    }
+
+    fn add_kubeadm_line(&mut self, node: &str, line: &str) {
+        let lines = self
+            .kubeadm_lines_by_node
+            .entry(node.to_owned())
+            .or_default();
+
+        // with a high verbosity, kubeadm ends with a stack trace: a function, then its file
+        let is_file_in_stack_trace = line.starts_with(char::is_whitespace) && line.contains(".go:");
+        if is_file_in_stack_trace {
+            lines.pop_back();
+            return;
+        }
+
+        lines.push_back(line.to_owned());
+        if lines.len() > MAX_KUBEADM_LINES {
+            lines.pop_front();
         }
     }
 }
 
-fn written(run: &State, case: &Case, course: &Course) -> String {
-    let mut text = "#### What happened?\n\n".to_owned();
-    let short = |words: &str| markdown(&case.without_cluster(words));
-    for (task, trouble) in case
-        .tasks
-        .iter()
-        .filter(|task| task.failed())
-        .filter_map(|task| Some((task, task.trouble()?)))
-    {
-        let _ = writeln!(text, "- {}: {}", short(&task.plan.name), short(&trouble));
+fn describe_kubeadm_end(exit_code: Option<i32>, error: Option<&str>, took: Duration) -> String {
+    let took = human(took);
+    match (error, exit_code) {
+        (None, Some(0)) => format!("kubeadm has finished after {took}"),
+        (None, Some(code)) => format!("**kubeadm fails** after {took} with exit code {code}"),
+        (None, None) => {
+            format!("**kubeadm has not finished** after {took}: it is stopped, or its node is lost")
+        }
+        (Some(error), _) => format!("**kubeadm fails** after {took}: {}", markdown(error)),
     }
-    let tasks = case.tasks.iter().filter(|task| !task.forgiven());
-    let verdicts = tasks.flat_map(|task| {
-        task.verdicts
-            .iter()
-            .map(|seen| (task.plan.name.as_str(), &seen.judgement))
-    });
-    let verdicts = verdicts.chain(
-        case.invariants
-            .iter()
-            .map(|seen| (INVARIANTS, &seen.judgement)),
-    );
-    let failed: Vec<_> = verdicts
-        .filter(|(_, judgement)| judgement.verdict == Verdict::Fail)
-        .collect();
-    for (of, judgement) in &failed {
-        let _ = writeln!(
-            text,
-            "- {} / {}: wanted {}; saw {}",
-            short(of),
-            short(&judgement.name),
-            short(&judgement.wanted),
-            short(&judgement.saw)
-        );
-    }
-    text += "\n#### What did you expect to happen?\n\n";
-    if failed.is_empty() || course.failed.is_some() {
-        text += "- every command succeeds\n";
-    }
-    for (_, judgement) in failed {
-        let _ = writeln!(text, "- {}", short(&judgement.wanted));
-    }
-    text += "\n#### How can we reproduce it (as minimally and precisely as possible)?\n\n| time | node | |\n|---|---|---|\n";
-    for (at, node, what) in &course.rows {
-        let _ = writeln!(
-            text,
-            "| {} | {} | {} |",
-            human(at.since(case.began)),
-            short(node),
-            without_cluster(case, what)
-        );
-    }
-    if let Some(command) = case.repeat() {
-        let _ = write!(
-            text,
-            "\n[joinder]({}) repeats it:\n\n{}",
-            env!("CARGO_PKG_REPOSITORY"),
-            code_block(command)
-        );
-    }
-    let rounds = run.done.iter().chain(unfinished_failure(run));
-    let rounds = rounds.filter(|round| {
-        round.base() == case.base() && matches!(round.end(), CaseEnd::Failed | CaseEnd::Passed)
-    });
-    let (all, failed) = (
-        rounds.clone().count(),
-        rounds
-            .filter(|round| round.end() == CaseEnd::Failed)
-            .count(),
-    );
-    let _ = writeln!(
-        text,
-        "\n#### Anything else we need to know?\n\nIt failed in {failed} of {all} runs."
-    );
-    if let Some((node, lines)) = course
-        .failed
-        .as_ref()
-        .and_then(|node| course.lines.get_key_value(node))
-    {
-        let _ = writeln!(text, "\nThe last lines of kubeadm on {}:\n", short(node));
-        text += &code_block(&Vec::from(lines.clone()).join("\n"));
-        text.push('\n');
-    }
-    let _ = writeln!(
-        text,
-        "#### Kubernetes version\n\n{}",
-        markdown(&describe_versions(run, case))
-    );
-    text
 }
 
-/// Shortens the names of nodes in Markdown. A cluster's name with other characters is from an edited record, and could match markup.
-fn without_cluster(case: &Case, quoted: &str) -> String {
+fn describe_membership_change(milestone: Moment) -> Option<&'static str> {
+    match milestone {
+        Moment::Announced => Some("is added as a learner"),
+        Moment::Founded => Some("is a voter"),
+        Moment::Started => Some("has started"),
+        Moment::Promoted => Some("becomes a voter"),
+        Moment::Removed => Some("is removed"),
+        Moment::PeerActive | Moment::CaughtUp | Moment::GatePassed => None,
+    }
+}
+
+/// What an issue reports.
+struct Failure<'a> {
+    run: &'a State,
+    case: &'a Case,
+    history: &'a CaseHistory,
+}
+
+impl Failure<'_> {
+    fn to_markdown(&self) -> String {
+        let mut text = String::new();
+        self.write_what_happened(&mut text);
+        self.write_what_was_expected(&mut text);
+        self.write_reproduction(&mut text);
+        self.write_failure_rate(&mut text);
+        self.write_kubeadm_lines(&mut text);
+        let _ = writeln!(
+            text,
+            "#### Kubernetes version\n\n{}",
+            markdown(&self.describe_versions())
+        );
+        text
+    }
+
+    fn write_what_happened(&self, text: &mut String) {
+        text.push_str("#### What happened?\n\n");
+
+        for task in &self.case.tasks {
+            if task.failed()
+                && let Some(reason) = task.trouble()
+            {
+                let _ = writeln!(
+                    text,
+                    "- {}: {}",
+                    self.quote(&task.plan.name),
+                    self.quote(&reason)
+                );
+            }
+        }
+        for (task, judgement) in self.failed_checks() {
+            let _ = writeln!(
+                text,
+                "- {} / {}: wanted {}; saw {}",
+                self.quote(task),
+                self.quote(&judgement.name),
+                self.quote(&judgement.wanted),
+                self.quote(&judgement.saw)
+            );
+        }
+    }
+
+    fn write_what_was_expected(&self, text: &mut String) {
+        text.push_str("\n#### What did you expect to happen?\n\n");
+
+        let failed_checks = self.failed_checks();
+        if failed_checks.is_empty() || self.history.failed_node.is_some() {
+            text.push_str("- every command succeeds\n");
+        }
+        for (_, judgement) in failed_checks {
+            let _ = writeln!(text, "- {}", self.quote(&judgement.wanted));
+        }
+    }
+
+    fn write_reproduction(&self, text: &mut String) {
+        text.push_str(
+            "\n#### How can we reproduce it (as minimally and precisely as possible)?\n\n",
+        );
+
+        text.push_str("| time | node | |\n|---|---|---|\n");
+        for row in &self.history.rows {
+            let _ = writeln!(
+                text,
+                "| {} | {} | {} |",
+                human(row.time.since(self.case.began)),
+                self.quote(&row.node),
+                shorten_names_in_markdown(self.case, &row.markdown)
+            );
+        }
+
+        if let Some(command) = self.case.repeat() {
+            let _ = write!(
+                text,
+                "\n[joinder]({}) repeats it:\n\n{}",
+                env!("CARGO_PKG_REPOSITORY"),
+                code_block(command)
+            );
+        }
+    }
+
+    fn write_failure_rate(&self, text: &mut String) {
+        let mut failed = 0;
+        let mut passed = 0;
+        let cases = self.run.done.iter().chain(unfinished_failed_case(self.run));
+        for round in cases.filter(|case| case.base() == self.case.base()) {
+            match round.end() {
+                CaseEnd::Failed => failed += 1,
+                CaseEnd::Passed => passed += 1,
+                _ => {}
+            }
+        }
+
+        let total: usize = failed + passed;
+        let _ = writeln!(
+            text,
+            "\n#### Anything else we need to know?\n\nIt failed in {failed} of {total} runs."
+        );
+    }
+
+    fn write_kubeadm_lines(&self, text: &mut String) {
+        if let Some(node) = &self.history.failed_node
+            && let Some(lines) = self.history.kubeadm_lines_by_node.get(node)
+        {
+            let output = Vec::from(lines.clone()).join("\n");
+            let _ = writeln!(
+                text,
+                "\nThe last lines of kubeadm on {}:\n\n{}",
+                self.quote(node),
+                code_block(&output)
+            );
+        }
+    }
+
+    /// The expectations and invariants that make the case fail, each with the name of its task.
+    fn failed_checks(&self) -> Vec<(&str, &Judgement)> {
+        let mut checks = Vec::new();
+        for (task, verdict) in task_verdicts(self.case) {
+            if verdict.judgement.verdict == Verdict::Fail && !task.forgiven() {
+                checks.push((task.plan.name.as_str(), &verdict.judgement));
+            }
+        }
+        for verdict in self.case.invariants(Verdict::Fail) {
+            checks.push((INVARIANTS, &verdict.judgement));
+        }
+        checks
+    }
+
+    fn describe_versions(&self) -> String {
+        let Case {
+            kubernetes,
+            etcd,
+            custom,
+            ..
+        } = self.case;
+        if kubernetes.is_empty() && etcd.is_empty() {
+            return "Not recorded: the workflow only runs commands.".to_owned();
+        }
+
+        let etcd_prefix = if kubernetes.is_empty() {
+            "etcd "
+        } else {
+            ", etcd "
+        };
+        let etcd = surround_nonempty(etcd_prefix, etcd, "");
+        let custom = surround_nonempty(", with a custom ", &custom.join(" and "), "");
+        let engine = self.run.about.as_ref().map_or("", |(.., engine)| engine);
+        format!("{kubernetes}{etcd}{custom}. Each node is a container in {engine}.")
+    }
+
+    /// Text as Markdown, with short names of nodes.
+    fn quote(&self, text: &str) -> String {
+        markdown(&self.case.without_cluster(text))
+    }
+}
+
+/// A cluster's name with unusual characters is from an edited record, and could match markup. Then nothing is shortened.
+fn shorten_names_in_markdown(case: &Case, quoted: &str) -> String {
     let shortened = case.without_cluster(quoted);
-    let markup =
-        |text: &str| text.replace(|c: char| c.is_ascii_alphanumeric() || "-.".contains(c), "");
-    if markup(&shortened) == markup(quoted) {
+    if without_name_characters(&shortened) == without_name_characters(quoted) {
         shortened
     } else {
         quoted.to_owned()
     }
 }
 
-fn describe_versions(run: &State, case: &Case) -> String {
-    if case.kubernetes.is_empty() && case.etcd.is_empty() {
-        return "Not recorded: the workflow only runs commands.".to_owned();
-    }
-
-    let engine = run
-        .about
-        .as_ref()
-        .map(|(.., engine)| engine.as_str())
-        .unwrap_or_default();
-    let custom = unless_empty(", with a custom ", &case.custom.join(" and "), "");
-    let etcd = unless_empty(
-        if case.kubernetes.is_empty() {
-            "etcd "
-        } else {
-            ", etcd "
-        },
-        &case.etcd,
-        "",
-    );
-    format!(
-        "{}{etcd}{custom}. Each node is a container in {engine}.",
-        case.kubernetes
-    )
+fn without_name_characters(text: &str) -> String {
+    text.replace(|c: char| c.is_ascii_alphanumeric() || "-.".contains(c), "")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::record::fixture::{record_text, run_folder};
     use crate::state::fixture::Script;
 
     fn issue_of(events: &[Entry]) -> Result<(String, Vec<String>), RebuildError> {
-        let dir = tempfile::tempdir().expect("a folder");
-        let lines: Vec<String> = events
-            .iter()
-            .map(|entry| serde_json::to_string(entry).expect("JSON"))
-            .collect();
-        std::fs::write(dir.path().join("events.jsonl"), lines.join("\n") + "\n").expect("written");
+        let dir = run_folder(&record_text(events));
         issue(dir.path())
     }
 
     #[test]
     fn a_failed_run_becomes_an_issue() {
-        let (text, doubts) = issue_of(&Script::failing().entries).expect("made");
+        let (text, warnings) = issue_of(&Script::failing().entries).expect("made");
         insta::assert_snapshot!("issue", text);
-        assert_eq!(doubts, [""; 0]);
+        assert_eq!(warnings, [""; 0]);
     }
 
     #[test]
     fn nothing_is_reported_of_a_run_without_a_failure() {
-        let why = issue_of(&Script::passing().entries)
+        let error = issue_of(&Script::passing().entries)
             .expect_err("nothing failed")
             .to_string();
         assert!(
-            why.ends_with("contains no failed case, so there is nothing to report"),
-            "{why}"
+            error.ends_with("contains no failed case, so there is nothing to report"),
+            "{error}"
         );
     }
 
     #[test]
     fn missing_events_are_reported() {
         let events = Script::failing().entries;
-        let why = issue_of(&events[events.len() / 2..])
+        let error = issue_of(&events[events.len() / 2..])
             .expect_err("its start is missing")
             .to_string();
-        assert!(why.contains("is incomplete"), "{why}");
-        let (text, doubts) = issue_of(&[&events[..], &events[..]].concat()).expect("made");
+        assert!(error.contains("is incomplete"), "{error}");
+        let (text, warnings) = issue_of(&[&events[..], &events[..]].concat()).expect("made");
         assert!(
-            doubts[0].contains("repeated or out of order") && text.contains("in 1 of 1 runs"),
-            "{doubts:?}\n{text}"
+            warnings[0].contains("repeated or out of order") && text.contains("in 1 of 1 runs"),
+            "{warnings:?}\n{text}"
         );
     }
 
@@ -328,33 +432,34 @@ mod tests {
                 )
             })
             .expect("an end");
-        let (text, doubts) = issue_of(&events[..end]).expect("made");
+        let (text, warnings) = issue_of(&events[..end]).expect("made");
         assert!(
-            doubts[0].contains("it was killed") && text.contains("in 1 of 1 runs"),
-            "{doubts:?}\n{text}"
+            warnings[0].contains("it was killed") && text.contains("in 1 of 1 runs"),
+            "{warnings:?}\n{text}"
         );
     }
 
     #[test]
     fn a_kubeadm_that_printed_no_error_has_not_always_succeeded() {
-        for (code, wanted) in [
+        for (code, expected) in [
             (None, "**kubeadm has not finished**"),
             (Some(2), "with exit code 2"),
         ] {
             let mut events = Script::failing().entries;
             for entry in &mut events {
                 if let Event::KubeadmFinished {
-                    code: old @ Some(1),
+                    code: recorded_code @ Some(1),
                     error,
                     ..
                 } = &mut entry.event
                 {
-                    (*old, *error) = (code, None);
+                    *recorded_code = code;
+                    *error = None;
                 }
             }
             let text = issue_of(&events).expect("made").0;
             assert!(
-                text.contains(wanted) && text.contains("The last lines of kubeadm"),
+                text.contains(expected) && text.contains("The last lines of kubeadm"),
                 "{text}"
             );
         }
@@ -367,7 +472,10 @@ mod tests {
             match &mut entry.event {
                 Event::CaseStarted {
                     kubernetes, etcd, ..
-                } => (*kubernetes, *etcd) = ("<b>1".into(), "\x1b[2J".into()),
+                } => {
+                    *kubernetes = "<b>1".into();
+                    *etcd = "\x1b[2J".into();
+                }
                 Event::KubeadmStarted { argv, .. } => argv.push("a|`b".into()),
                 _ => {}
             }

@@ -1,7 +1,8 @@
 //! Receives all events, shows them and records them.
 
 use std::fs::OpenOptions;
-use std::io::Write;
+use std::io::{self, Write};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
@@ -9,253 +10,271 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use super::artifacts::Artifacts;
 use super::ci::github;
-use super::terminal::live_view::Live;
-use super::terminal::mode::{Around, Mode, Reader, View, mode, safe};
-use super::terminal::slow_tasks::Slow;
-use super::terminal::summary::Written;
-use super::terminal::{live_frame, print, summary};
+use super::terminal::live_frame::render_frame;
+use super::terminal::live_view::LiveView;
+use super::terminal::mode::{LogReader, OutputMode, View};
+use super::terminal::print::{render_event, render_notice};
+use super::terminal::slow_tasks::SlowTasks;
+use super::terminal::summary::render_summary;
 use crate::event::Entry;
 use crate::state::State;
 use crate::sys::clock::Stamp;
 use crate::sys::env;
-use crate::text::style::painted;
+use crate::text::style::paint_lines;
 
 /// Time between two updates of the live view and checks for slow tasks.
-const BEAT: Duration = Duration::from_millis(250);
+const REFRESH_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Receives all events until the bus closes.
+/// The path of a run's artifacts, or why they are incomplete; `None` if it has none.
+// RENAME: ArtifactsResult
+pub type Written = Option<Result<PathBuf, String>>;
+
 pub struct Reporter {
     artifacts: Option<Artifacts>,
-    mode: Mode,
-    screen: Screen,
+    mode: OutputMode,
+    output: Output,
     run: State,
-    slow: Slow,
+    slow_tasks: SlowTasks,
 }
 
-/// Where lines are printed.
-enum Screen {
+enum Output {
     Lines(Box<dyn Write + Send>),
-    Live(Live),
+    Live(LiveView),
 }
 
-impl Screen {
-    fn lines() -> Self {
-        Self::Lines(Box::new(std::io::stderr()))
+impl Output {
+    fn stderr_lines() -> Self {
+        Self::Lines(Box::new(io::stderr()))
     }
 }
 
 impl Reporter {
     /// Shows events in the way that fits the terminal, and records them in `artifacts` if given.
     pub fn new(artifacts: Option<Artifacts>, verbose: bool) -> Self {
-        let mode = mode(&Around::look(), verbose);
-        let screen = match mode.view {
-            View::Live => Screen::Live(Live::new()),
-            View::Plain | View::Verbose => Screen::lines(),
+        let mode = OutputMode::detect(verbose);
+        let output = match mode.view {
+            View::Live => Output::Live(LiveView::new()),
+            View::Plain | View::Verbose => Output::stderr_lines(),
         };
         Self {
             artifacts,
             mode,
-            screen,
+            output,
             run: State::default(),
-            slow: Slow::default(),
+            slow_tasks: SlowTasks::default(),
         }
     }
 
-    /// Runs until the bus closes; returns the result.
+    /// Runs until the bus closes.
     pub async fn listen(mut self, mut events: mpsc::UnboundedReceiver<Entry>) -> Written {
-        let mut beat = interval(BEAT);
-        beat.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        let mut refresh_timer = interval(REFRESH_INTERVAL);
+        refresh_timer.set_missed_tick_behavior(MissedTickBehavior::Skip);
+
         loop {
             tokio::select! {
-                told = events.recv() => match told {
-                    Some(told) => self.apply(&told),
+                entry = events.recv() => match entry {
+                    Some(entry) => self.report_event(&entry),
                     None => break,
                 },
-                _ = beat.tick() => self.beat(Stamp::now()),
+                _ = refresh_timer.tick() => self.refresh(Stamp::now()),
             }
         }
-        self.end()
+        self.finish()
     }
 
-    fn apply(&mut self, told: &Entry) {
-        self.run.apply(told);
+    fn report_event(&mut self, entry: &Entry) {
+        self.run.apply(entry);
         if let Some(artifacts) = &mut self.artifacts {
-            artifacts.keep(told, &self.run);
+            artifacts.write_event(entry, &self.run);
         }
-        self.say(&print::text(told, &self.run, self.mode));
+        self.print(&render_event(entry, &self.run, self.mode));
     }
 
     /// Updates what changes without an event: times, and reports of slow tasks.
-    fn beat(&mut self, now: Stamp) {
-        for notice in self.slow.notices(&self.run, now) {
-            self.say(&print::notice(&notice, now, &self.run, self.mode));
+    fn refresh(&mut self, now: Stamp) {
+        for notice in self.slow_tasks.new_notices(&self.run, now) {
+            self.print(&render_notice(&notice, now, &self.run, self.mode));
         }
-        if let Screen::Live(live) = &self.screen {
-            live.draw(painted(
-                &live_frame::lines(&self.run, now, live.size()),
-                self.mode.colour,
-            ));
+
+        if let Output::Live(view) = &self.output {
+            let frame = render_frame(&self.run, now, view.size());
+            view.draw(paint_lines(&frame, self.mode.use_colour));
         }
     }
 
-    fn end(mut self) -> Written {
-        if let Screen::Live(live) = &self.screen {
-            live.close();
-            self.screen = Screen::lines();
+    fn finish(mut self) -> Written {
+        if let Output::Live(view) = &self.output {
+            view.close();
+            self.output = Output::stderr_lines();
         }
-        let artifacts = self
-            .artifacts
-            .as_mut()
-            .map(|artifacts| artifacts.finish(&self.run));
-        self.say(&safe(
-            &summary::text(&self.run, artifacts.as_ref(), self.mode.colour),
-            self.mode.reader,
-        ));
-        if let (Reader::GitHub, Some(path)) = (self.mode.reader, env::var("GITHUB_STEP_SUMMARY")) {
-            let appended = OpenOptions::new().append(true).create(true).open(&path);
-            let written = appended
-                .and_then(|mut file| file.write_all(github::step_summary(&self.run).as_bytes()));
-            if let Err(e) = written {
-                self.say(&safe(
-                    &format!("warning: cannot append to GITHUB_STEP_SUMMARY ({path}): {e}\n"),
-                    self.mode.reader,
-                ));
-            }
+
+        let artifacts = self.finish_artifacts();
+        let summary = render_summary(&self.run, artifacts.as_ref(), self.mode.use_colour);
+        self.print_escaped(&summary);
+
+        if self.mode.reader == LogReader::GitHub
+            && let Some(path) = env::var("GITHUB_STEP_SUMMARY")
+            && let Err(error) = append_to_file(&path, &github::render_step_summary(&self.run))
+        {
+            self.print_escaped(&format!(
+                "warning: cannot append to GITHUB_STEP_SUMMARY ({path}): {error}\n"
+            ));
         }
         artifacts
     }
 
-    fn say(&mut self, text: &str) {
-        match &mut self.screen {
-            _ if text.is_empty() => {}
-            Screen::Live(live) => live.say(text),
+    fn finish_artifacts(&mut self) -> Written {
+        let result = self.artifacts.as_mut()?.finish(&self.run);
+        Some(result.map_err(|error| error.to_string()))
+    }
+
+    fn print_escaped(&mut self, text: &str) {
+        self.print(&self.mode.reader.escape_commands(text));
+    }
+
+    fn print(&mut self, text: &str) {
+        if text.is_empty() {
+            return;
+        }
+
+        match &mut self.output {
+            Output::Live(view) => view.print_above(text),
             // A write error is ignored: the artifacts contain everything.
-            Screen::Lines(out) => drop(out.write_all(text.as_bytes())),
+            Output::Lines(writer) => drop(writer.write_all(text.as_bytes())),
         }
     }
 }
 
+fn append_to_file(path: &str, text: &str) -> io::Result<()> {
+    let mut file = OpenOptions::new().append(true).create(true).open(path)?;
+    file.write_all(text.as_bytes())
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::ci::junit;
+    use std::collections::BTreeMap;
+    use std::fs;
+    use std::path::Path;
+
     use super::*;
     use crate::event::Event;
+    use crate::report::ci::junit;
     use crate::state::fixture::Script;
 
     /// The files that a run leaves in its folder if it publishes these events and then ends or crashes.
-    async fn artifacts(told: Vec<Entry>) -> Vec<(String, String)> {
+    async fn files_after(entries: &[Entry]) -> BTreeMap<String, String> {
         let dir = tempfile::tempdir().expect("a folder");
-        let mode = Mode {
-            view: View::Plain,
-            colour: false,
-            reader: Reader::People,
-        };
-        let artifacts = Some(Artifacts::create(dir.path()).expect("made"));
         let reporter = Reporter {
-            artifacts,
-            mode,
-            screen: Screen::Lines(Box::new(std::io::sink())),
+            artifacts: Some(Artifacts::create(dir.path()).expect("made")),
+            mode: OutputMode {
+                view: View::Plain,
+                use_colour: false,
+                reader: LogReader::Person,
+            },
+            output: Output::Lines(Box::new(io::sink())),
             run: State::default(),
-            slow: Slow::default(),
+            slow_tasks: SlowTasks::default(),
         };
-        let (tx, rx) = mpsc::unbounded_channel();
-        for told in told {
-            tx.send(told).expect("heard");
+
+        let (sender, receiver) = mpsc::unbounded_channel();
+        for entry in entries {
+            sender.send(entry.clone()).expect("sent");
         }
-        drop(tx);
-        let written = reporter.listen(rx).await;
-        assert_eq!(written, Some(Ok(dir.path().to_owned())));
-        let mut found = Vec::new();
-        let mut open = vec![dir.path().to_owned()];
-        while let Some(folder) = open.pop() {
-            for entry in std::fs::read_dir(&folder).expect("listed") {
+        drop(sender);
+
+        let result = reporter.listen(receiver).await;
+        assert_eq!(result, Some(Ok(dir.path().to_owned())));
+        read_files_below(dir.path())
+    }
+
+    /// Texts by their relative paths.
+    fn read_files_below(root: &Path) -> BTreeMap<String, String> {
+        let mut files = BTreeMap::new();
+        let mut folders = vec![root.to_owned()];
+        while let Some(folder) = folders.pop() {
+            for entry in fs::read_dir(&folder).expect("listed") {
                 let path = entry.expect("an entry").path();
                 if path.is_dir() {
-                    open.push(path);
+                    folders.push(path);
                 } else {
                     let name = path
-                        .strip_prefix(dir.path())
+                        .strip_prefix(root)
                         .expect("below")
                         .display()
                         .to_string();
-                    found.push((name, std::fs::read_to_string(&path).expect("text")));
+                    files.insert(name, fs::read_to_string(&path).expect("text"));
                 }
             }
         }
-        found.sort();
-        found
+        files
+    }
+
+    fn ends_during_task(entries: &[Entry]) -> bool {
+        let mut is_running = false;
+        for entry in entries {
+            match entry.event {
+                Event::TaskStarted { .. } => is_running = true,
+                Event::TaskFinished { .. } => is_running = false,
+                _ => {}
+            }
+        }
+        is_running
     }
 
     #[tokio::test]
     async fn each_case_has_its_folder() {
-        let names: Vec<String> = artifacts(Script::matrix().entries)
-            .await
-            .into_iter()
-            .map(|(name, _)| name)
-            .collect();
-        let of = |case: u32, files: &[&str]| {
-            files
-                .iter()
-                .map(|file| format!("{case:02}-case/{file}"))
-                .collect::<Vec<_>>()
-        };
-        let both = [
-            "junit_runner.xml",
-            "report.html",
-            "task-01-init-log.txt",
-            "task-02-delete-log.txt",
-            "trace.json",
-        ];
-        let last = [
-            "junit_runner.xml",
-            "report.html",
-            "task-01-init-log.txt",
-            "trace.json",
-        ];
-        let whole = vec!["events.jsonl".into(), "index.html".into()];
-        let want: Vec<String> = [of(1, &both), of(2, &both), of(3, &last), whole].concat();
-        assert_eq!(names, want);
+        let files = files_after(&Script::matrix().entries).await;
+
+        let names: Vec<String> = files.into_keys().collect();
+        assert_eq!(
+            names,
+            [
+                "01-case/junit_runner.xml",
+                "01-case/report.html",
+                "01-case/task-01-init-log.txt",
+                "01-case/task-02-delete-log.txt",
+                "01-case/trace.json",
+                "02-case/junit_runner.xml",
+                "02-case/report.html",
+                "02-case/task-01-init-log.txt",
+                "02-case/task-02-delete-log.txt",
+                "02-case/trace.json",
+                "03-case/junit_runner.xml",
+                "03-case/report.html",
+                "03-case/task-01-init-log.txt",
+                "03-case/trace.json",
+                "events.jsonl",
+                "index.html"
+            ]
+        );
     }
 
     #[tokio::test]
     async fn wherever_a_run_breaks_off_its_junit_file_is_there() {
-        let whole = Script::passing().entries;
-        let case = whole
+        let entries = Script::passing().entries;
+        let case_start = entries
             .iter()
-            .position(|told| matches!(told.event, Event::CaseStarted { .. }))
+            .position(|entry| matches!(entry.event, Event::CaseStarted { .. }))
             .expect("a case");
-        for end in case..whole.len() {
-            let files = artifacts(whole[..=end].to_vec()).await;
-            let junit = &files
-                .iter()
-                .find(|(name, _)| name == junit::FILE)
-                .expect("there")
-                .1;
-            let last = whole[..=end].iter().rev().find(|t| {
-                matches!(
-                    t.event,
-                    Event::TaskStarted { .. } | Event::TaskFinished { .. }
-                )
-            });
-            let running = last.is_some_and(|told| matches!(told.event, Event::TaskStarted { .. }));
+
+        for last in case_start..entries.len() {
+            let published = &entries[..=last];
+            let files = files_after(published).await;
+
+            let xml = &files[junit::FILE_NAME];
             assert_eq!(
-                junit.contains("<error>"),
-                running,
+                xml.contains("<error>"),
+                ends_during_task(published),
                 "after event {}",
-                end + 1
+                last + 1
             );
-            assert!(junit.ends_with("</testsuite>\n"));
+            assert!(xml.ends_with("</testsuite>\n"));
         }
     }
 
     #[tokio::test]
     async fn a_run_that_ends_before_its_first_case_says_so() {
-        let files = artifacts(Script::new().finish(4).entries).await;
-        assert!(
-            files
-                .iter()
-                .any(|(name, text)| name == junit::FILE && text.contains("exit code 4")),
-            "{files:?}"
-        );
+        let files = files_after(&Script::new().finish(4).entries).await;
+        assert!(files[junit::FILE_NAME].contains("exit code 4"), "{files:?}");
     }
 }

@@ -5,202 +5,202 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use super::task_names;
-use super::terminal::kinder_lines;
+use super::case_queries::{expected_and_actual, find_task, is_group};
+use super::kinder_format::{format_go_duration, is_kinder_case};
+use super::task_names::{kinder_log_file_name, log_file_name, numbered_name};
 use crate::event::{Entry, Event, Outcome, TaskPlan};
 use crate::state::{Case, Task, TaskState};
 use crate::sys::clock::human;
-use crate::text::style::{one_line, plain, unless_empty, verdict};
+use crate::text::style::{one_line, plain, surround_nonempty, verdict_label};
+
+const RULE_WIDTH: usize = 80;
 
 /// The logs of running tasks. Each line is written immediately.
-pub(super) struct Logs {
-    dir: PathBuf,
-    open: BTreeMap<usize, Log>,
-    /// The task that runs kubeadm on a node.
-    on: BTreeMap<String, usize>,
+pub(super) struct TaskLogs {
+    run_dir: PathBuf,
+    logs_by_task: BTreeMap<usize, OpenLog>,
+    /// For each node, the index of the task that runs kubeadm on it.
+    kubeadm_tasks: BTreeMap<String, usize>,
 }
 
-struct Log {
+struct OpenLog {
     file: File,
-    /// Unchanged, as in kinder, including terminal control characters.
-    raw: bool,
+    format: LogFormat,
 }
 
-impl Logs {
-    /// Below the run's folder.
-    pub(super) fn new(dir: &Path) -> Self {
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LogFormat {
+    Joinder,
+    /// Lines stay unchanged, including terminal control characters, and the log ends with the command's output.
+    Kinder,
+}
+
+impl TaskLogs {
+    pub(super) fn new(run_dir: &Path) -> Self {
         Self {
-            dir: dir.to_owned(),
-            open: BTreeMap::new(),
-            on: BTreeMap::new(),
+            run_dir: run_dir.to_owned(),
+            logs_by_task: BTreeMap::new(),
+            kubeadm_tasks: BTreeMap::new(),
         }
     }
 
     /// Writes an event to the logs; `case` already includes it.
-    ///
-    /// # Errors
-    /// If the file system fails.
-    pub(super) fn apply(&mut self, told: &Entry, case: &Case) -> io::Result<()> {
-        match &told.event {
+    pub(super) fn apply(&mut self, entry: &Entry, case: &Case) -> io::Result<()> {
+        match &entry.event {
             Event::CaseStarted { .. } => {
-                self.open.clear();
-                self.on.clear();
+                self.logs_by_task.clear();
+                self.kubeadm_tasks.clear();
             }
             Event::TaskStarted { index, .. } => {
-                if let Some(task) = find(case, *index) {
-                    self.begin(task, case)?;
+                if let Some(task) = find_task(case, *index) {
+                    self.open_log(&task.plan, case)?;
                 }
             }
             Event::Output {
                 index, node, line, ..
-            } => self.line(*index, node, line)?,
+            } => self.write_line(*index, node, line)?,
             Event::KubeadmStarted { node, argv } => {
-                if let Some(index) = runs(case, argv.get(1).map_or("", String::as_str)) {
-                    self.on.insert(node.clone(), index);
-                    self.line(index, node, &format!("$ {}", argv.join(" ")))?;
+                let command = argv.get(1).map_or("", String::as_str);
+                if let Some(index) = task_running_kubeadm(case, command) {
+                    self.kubeadm_tasks.insert(node.clone(), index);
+                    self.write_line(index, node, &format!("$ {}", argv.join(" ")))?;
                 }
             }
             Event::KubeadmLine { node, line, .. } => {
-                if let Some(index) = self.on.get(node).copied() {
-                    self.line(index, node, line)?;
+                if let Some(&index) = self.kubeadm_tasks.get(node) {
+                    self.write_line(index, node, line)?;
                 }
             }
-            Event::TaskFinished { index, .. } => {
-                // kinder's logs end with the command's output
-                if let (
-                    Some(Log {
-                        mut file,
-                        raw: false,
-                    }),
-                    Some(task),
-                ) = (self.open.remove(index), find(case, *index))
-                {
-                    file.write_all(end(task).as_bytes())?;
-                }
-            }
+            Event::TaskFinished { index, .. } => self.close_log(*index, case)?,
             _ => {}
         }
         Ok(())
     }
 
-    fn begin(&mut self, task: &Task, case: &Case) -> io::Result<()> {
-        let dir = self.dir.join(&case.folder);
-        fs::create_dir_all(&dir)?;
-        let raw = kinder_lines::is_it(case);
-        let name = if raw {
-            task_names::kinders_log
+    fn open_log(&mut self, task: &TaskPlan, case: &Case) -> io::Result<()> {
+        let format = if is_kinder_case(case) {
+            LogFormat::Kinder
         } else {
-            task_names::log
+            LogFormat::Joinder
         };
-        let path = dir.join(name(task.plan.index, &task.plan.name));
-        let named = |e: io::Error| io::Error::new(e.kind(), format!("{}: {e}", path.display()));
-        let mut file = File::create(&path).map_err(named)?;
-        file.write_all(header(task, raw).as_bytes())?;
-        self.open.insert(task.plan.index, Log { file, raw });
+        let file_name = match format {
+            LogFormat::Joinder => log_file_name(task.index, &task.name),
+            LogFormat::Kinder => kinder_log_file_name(task.index, &task.name),
+        };
+
+        let dir = self.run_dir.join(&case.folder);
+        fs::create_dir_all(&dir)?;
+        let path = dir.join(file_name);
+        let mut file = File::create(&path).map_err(|error| {
+            io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+        })?;
+
+        file.write_all(render_header(task, format).as_bytes())?;
+        self.logs_by_task
+            .insert(task.index, OpenLog { file, format });
         Ok(())
     }
 
-    fn line(&mut self, index: usize, node: &str, line: &str) -> io::Result<()> {
-        let Some(Log { file, raw }) = self.open.get_mut(&index) else {
+    fn write_line(&mut self, task_index: usize, node: &str, line: &str) -> io::Result<()> {
+        let Some(log) = self.logs_by_task.get_mut(&task_index) else {
             return Ok(());
         };
-        if *raw {
-            return writeln!(file, "{line}");
+        if log.format == LogFormat::Kinder {
+            return writeln!(log.file, "{line}");
         }
-        let node = unless_empty("", &one_line(node), ": ");
-        // Tabs are kept: they indent stack traces and are harmless.
-        let line: Vec<String> = line.split('\t').map(one_line).collect();
-        file.write_all(format!("{node}{}\n", line.join("\t")).as_bytes())
-    }
-}
 
-fn find(case: &Case, index: usize) -> Option<&Task> {
-    case.tasks.iter().find(|task| task.plan.index == index)
+        let prefix = surround_nonempty("", &one_line(node), ": ");
+        // Tabs stay: they indent stack traces and are harmless.
+        let parts: Vec<String> = line.split('\t').map(one_line).collect();
+        let text = format!("{prefix}{}\n", parts.join("\t"));
+        log.file.write_all(text.as_bytes())
+    }
+
+    fn close_log(&mut self, task_index: usize, case: &Case) -> io::Result<()> {
+        if let Some(mut log) = self.logs_by_task.remove(&task_index)
+            && log.format == LogFormat::Joinder
+            && let Some(task) = find_task(case, task_index)
+        {
+            log.file.write_all(render_footer(task).as_bytes())?;
+        }
+        Ok(())
+    }
 }
 
 /// The running task that this kubeadm command belongs to: the one that names the command, else the one that started last. Groups are
 /// skipped, because they only wait for their tasks.
-fn runs(case: &Case, command: &str) -> Option<usize> {
-    let groups: Vec<usize> = case
-        .tasks
-        .iter()
-        .filter_map(|task| task.plan.group)
-        .collect();
-    case.tasks
-        .iter()
-        .filter(|task| !groups.contains(&task.plan.index))
-        .filter_map(|task| match task.state {
-            TaskState::Running { began } => {
-                Some((task.plan.what.contains(command), began, task.plan.index))
-            }
-            TaskState::Waiting | TaskState::Ended { .. } => None,
-        })
-        .max()
-        .map(|(_, _, index)| index)
-}
-
-/// The first lines of a log; kinder's own have other gaps, and times in Go's format.
-pub(super) fn header(task: &Task, kinders: bool) -> String {
-    let TaskPlan {
-        index,
-        name,
-        description,
-        what,
-        limit,
-        force,
-        ..
-    } = &task.plan;
-    let rule = "-".repeat(80);
-    let description = unless_empty("", &plain(description), "\n");
-    let (above, below, limit) = if kinders {
-        ("", "\n", kinder_lines::go(*limit))
-    } else {
-        ("\n", "", human(*limit))
-    };
-    format!(
-        "{rule}\n{}\n{description}{above}command : {}\ntimeout : {limit}\nforce   : {force}\n{rule}\n{below}",
-        task_names::task(*index, name),
-        plain(what)
-    )
-}
-
-fn end(task: &Task) -> String {
-    let mut text = "-".repeat(80) + "\n";
-    for seen in &task.verdicts {
-        let j = &seen.judgement;
-        text += &plain(&format!(
-            "{} {}: wanted {}; saw {}\n",
-            verdict(j.verdict).1,
-            j.name,
-            j.wanted,
-            j.saw
-        ));
-        for sample in seen.lines() {
-            text += &plain(&format!("     {sample}\n"));
+fn task_running_kubeadm(case: &Case, command: &str) -> Option<usize> {
+    let mut candidates = Vec::new();
+    for task in &case.tasks {
+        if let TaskState::Running { began } = task.state
+            && !is_group(case, task)
+        {
+            let names_command = task.plan.what.contains(command);
+            candidates.push((names_command, began, task.plan.index));
         }
     }
-    let TaskState::Ended {
+
+    let (_, _, index) = candidates.into_iter().max()?;
+    Some(index)
+}
+
+pub(super) fn render_header(task: &TaskPlan, format: LogFormat) -> String {
+    let rule = "-".repeat(RULE_WIDTH);
+    let name = numbered_name(task.index, &task.name);
+    let description = surround_nonempty("", &plain(&task.description), "\n");
+    let timeout = match format {
+        LogFormat::Joinder => human(task.limit),
+        LogFormat::Kinder => format_go_duration(task.limit),
+    };
+    let settings = format!(
+        "command : {}\ntimeout : {timeout}\nforce   : {}",
+        plain(&task.what),
+        task.force
+    );
+
+    match format {
+        LogFormat::Joinder => format!("{rule}\n{name}\n{description}\n{settings}\n{rule}\n"),
+        LogFormat::Kinder => format!("{rule}\n{name}\n{description}{settings}\n{rule}\n\n"),
+    }
+}
+
+fn render_footer(task: &Task) -> String {
+    let mut lines = vec!["-".repeat(RULE_WIDTH)];
+
+    for verdict in &task.verdicts {
+        let judgement = &verdict.judgement;
+        lines.push(format!(
+            "{} {}: {}",
+            verdict_label(judgement.verdict),
+            judgement.name,
+            expected_and_actual(verdict)
+        ));
+        lines.extend(verdict.lines().map(|sample| format!("     {sample}")));
+    }
+
+    if let TaskState::Ended {
         outcome,
         counts,
         took,
     } = &task.state
-    else {
-        return text;
-    };
-    let ignored = if *counts { "" } else { ", but ignored" };
-    let outcome = match outcome {
-        Outcome::Passed if *counts => "done, but an expectation failed".into(),
+    {
+        lines.push(format!("outcome : {}", describe_outcome(outcome, *counts)));
+        lines.push(format!("time    : {}", human(*took)));
+    }
+    lines.iter().map(|line| plain(line) + "\n").collect()
+}
+
+fn describe_outcome(outcome: &Outcome, fails_case: bool) -> String {
+    let ignored = if fails_case { "" } else { ", but ignored" };
+    match outcome {
+        Outcome::Passed if fails_case => "done, but an expectation failed".into(),
         Outcome::Passed => "passed".into(),
         Outcome::Failed { reason } => format!("failed{ignored}: {reason}"),
         Outcome::NotStarted { reason } => format!("could not start{ignored}: {reason}"),
         Outcome::TimedOut { limit } => format!("timed out after {}{ignored}", human(*limit)),
         Outcome::Stopped => "stopped".into(),
         Outcome::Skipped { reason } => format!("skipped: {reason}"),
-    };
-    text + &plain(&format!(
-        "outcome : {outcome}\ntime    : {}\n",
-        human(*took)
-    ))
+    }
 }
 
 #[cfg(test)]
@@ -209,44 +209,56 @@ mod tests {
     use crate::state::State;
     use crate::state::fixture::Script;
 
-    fn written(script: &Script) -> Vec<(String, String)> {
+    #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+    struct LogFile {
+        name: String,
+        text: String,
+    }
+
+    fn write_logs(script: &Script) -> Vec<LogFile> {
         let dir = tempfile::tempdir().expect("a folder");
-        let (mut run, mut logs) = (State::default(), Logs::new(dir.path()));
-        for told in &script.entries {
-            run.apply(told);
+        let mut run = State::default();
+        let mut logs = TaskLogs::new(dir.path());
+        for entry in &script.entries {
+            run.apply(entry);
             if let Some(case) = &run.case {
-                logs.apply(told, case).expect("written");
+                logs.apply(entry, case).expect("written");
             }
         }
-        let mut files: Vec<(String, String)> = fs::read_dir(dir.path())
-            .expect("listed")
-            .map(|entry| {
-                let path = entry.expect("an entry").path();
-                (
-                    path.file_name().expect("a name").display().to_string(),
-                    fs::read_to_string(&path).expect("text"),
-                )
-            })
-            .collect();
+
+        let mut files = Vec::new();
+        for entry in fs::read_dir(dir.path()).expect("listed") {
+            let entry = entry.expect("an entry");
+            files.push(LogFile {
+                name: entry.file_name().display().to_string(),
+                text: fs::read_to_string(entry.path()).expect("text"),
+            });
+        }
         files.sort();
         files
     }
 
+    fn output_lines(file: &LogFile) -> Vec<&str> {
+        file.text
+            .lines()
+            .filter(|line| line.starts_with("n: ") || *line == "mine")
+            .collect()
+    }
+
     #[test]
     fn a_log_has_kinders_header_the_output_and_the_outcome() {
-        let files = written(&Script::failing());
+        let files = write_logs(&Script::failing());
+
+        let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
         assert_eq!(
-            files
-                .iter()
-                .map(|(name, _)| name.as_str())
-                .collect::<Vec<_>>(),
+            names,
             [
                 "task-01-init-log.txt",
                 "task-02-join-log.txt",
                 "task-03-delete-log.txt"
             ]
         );
-        insta::assert_snapshot!("log_join", files[1].1);
+        insta::assert_snapshot!("log_join", files[1].text);
     }
 
     #[test]
@@ -257,32 +269,31 @@ mod tests {
         script.kubeadm_line("n", "[etcd] joining");
         script.ends(3, "exec in all", Outcome::Passed, false);
         script.kubeadm_line("n", "[etcd] joined");
-        let files = written(&script);
-        let lines = |at: usize| {
-            files[at]
-                .1
-                .lines()
-                .filter(|line| line.starts_with("n: ") || *line == "mine")
-                .collect::<Vec<_>>()
-                .join("|")
-        };
-        assert_eq!(lines(0), "");
+
+        let files = write_logs(&script);
+
+        assert_eq!(output_lines(&files[0]), [""; 0]);
         assert_eq!(
-            lines(1),
-            "n: $ kubeadm join --config /kind/kubeadm.conf|n: [etcd] joining|n: [etcd] joined"
+            output_lines(&files[1]),
+            [
+                "n: $ kubeadm join --config /kind/kubeadm.conf",
+                "n: [etcd] joining",
+                "n: [etcd] joined"
+            ]
         );
-        assert_eq!(lines(2), "mine");
+        assert_eq!(output_lines(&files[2]), ["mine"]);
     }
 
     #[test]
     fn output_cannot_command_the_terminal_that_reads_it() {
-        let files = written(&Script::hostile());
+        let files = write_logs(&Script::hostile());
+
         assert_eq!(
             files.len(),
             1,
             "a task that never ran has no log: {files:?}"
         );
-        insta::assert_snapshot!("log_hostile", files[0].1);
-        assert!(files[0].1.chars().all(|c| c == '\n' || !c.is_control()));
+        insta::assert_snapshot!("log_hostile", files[0].text);
+        assert!(files[0].text.chars().all(|c| c == '\n' || !c.is_control()));
     }
 }

@@ -3,12 +3,11 @@
 use crate::text::style::one_line;
 
 /// Maximum bytes of a task's name in a file name; file systems allow 255 for the whole.
-const KEPT: usize = 80;
+const MAX_NAME_BYTES: usize = 80;
 /// The same for tasks in kinder's language, whose names are used unchanged.
-const KINDERS: usize = 200;
+const MAX_KINDER_NAME_BYTES: usize = 200;
 
-/// The name in reports.
-pub(super) fn task(index: usize, name: &str) -> String {
+pub(super) fn numbered_name(index: usize, name: &str) -> String {
     let number = format!("task-{index:02}");
     // in kinder's language, a task without a name is called by its number
     if name == number {
@@ -18,38 +17,35 @@ pub(super) fn task(index: usize, name: &str) -> String {
     }
 }
 
-/// The log of a task in kinder's language: its name, changed only where a file name requires it.
-pub(super) fn kinders_log(index: usize, name: &str) -> String {
-    let mut safe = one_line(name).replace('/', "-");
-    safe.truncate(safe.floor_char_boundary(KINDERS));
-    format!("{}-log.txt", task(index, &safe))
+/// Changes the task's name only where a file name requires it.
+pub(super) fn kinder_log_file_name(index: usize, name: &str) -> String {
+    let mut name = one_line(name).replace('/', "-");
+    name.truncate(name.floor_char_boundary(MAX_KINDER_NAME_BYTES));
+    format!("{}-log.txt", numbered_name(index, &name))
 }
 
-/// The task's log file. Names are unique, because the number ends at the first `-`.
-pub(super) fn log(index: usize, name: &str) -> String {
-    format!("task-{index:02}-{}-log.txt", safe(name))
+/// Unique for each index, because the number ends at the first `-`.
+pub(super) fn log_file_name(index: usize, name: &str) -> String {
+    format!("task-{index:02}-{}-log.txt", sanitize(name))
 }
 
-/// `name` with `-` for all characters that may cause trouble in a shell, a path or an archive.
-fn safe(name: &str) -> String {
-    let mut safe = String::new();
+/// `name` with `-` for all characters that may have a meaning in a shell, a path or an archive.
+fn sanitize(name: &str) -> String {
+    let mut sanitized = String::new();
     for c in name.chars() {
-        let c = if c.is_ascii_alphanumeric() || "._".contains(c) {
-            c
-        } else {
-            '-'
-        };
-        if safe.len() < KEPT && !(c == '-' && safe.ends_with('-')) {
-            safe.push(c);
+        if sanitized.len() >= MAX_NAME_BYTES {
+            break;
+        }
+        if c.is_ascii_alphanumeric() || "._".contains(c) {
+            sanitized.push(c);
+        } else if !sanitized.ends_with('-') {
+            sanitized.push('-');
         }
     }
-    let safe = safe
-        .trim_start_matches(['.', '-'])
-        .trim_end_matches(['.', '-']);
-    if safe.is_empty() {
-        "unnamed".into()
-    } else {
-        safe.into()
+
+    match sanitized.trim_matches(['.', '-']) {
+        "" => "unnamed".into(),
+        trimmed => trimmed.into(),
     }
 }
 
@@ -72,11 +68,11 @@ mod tests {
             (100, "x", "task-100-x-log.txt"),
             (11, "-rf $(rm)", "task-11-rf-rm-log.txt"),
         ];
-        for (index, name, want) in names {
-            assert_eq!(log(index, name), want);
+        for (index, name, expected) in names {
+            assert_eq!(log_file_name(index, name), expected);
         }
-        assert!(log(8, &long).len() < 120);
-        assert_ne!(log(8, &long), log(9, &long));
-        assert_ne!(log(6, "日本"), log(7, "日本"));
+        assert!(log_file_name(8, &long).len() < 120);
+        assert_ne!(log_file_name(8, &long), log_file_name(9, &long));
+        assert_ne!(log_file_name(6, "日本"), log_file_name(7, "日本"));
     }
 }

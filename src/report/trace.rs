@@ -4,264 +4,329 @@ use std::io;
 
 use serde_json::{Value, json};
 
-use crate::event::{Moment, Op, Work};
-use crate::state::{Case, ClusterState, KeptCall, Measure, NodeState, State};
+use super::periods::{
+    has_leader, join_spans, kubeadm_phases, leader_node, leader_terms, milestones_by_time,
+    span_range, task_period,
+};
+use crate::event::{MemberId, Moment, Op, Work};
+use crate::state::{
+    Case, ClusterState, KeptCall, KubeadmRun, Life, Measure, NodeState, State, Task,
+};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
+use crate::text::style::verdict_label;
 
-/// The file's name.
-pub(super) const FILE: &str = "trace.json";
+pub(super) const FILE_NAME: &str = "trace.json";
 
-/// Processes that are not nodes.
-const CLUSTER: usize = 1;
-const CLIENTS: usize = 2;
-const FIRST_NODE: usize = 10;
+const CLUSTER_PID: usize = 1;
+const CLIENTS_PID: usize = 2;
+const FIRST_NODE_PID: usize = 10;
+
+/// Threads of the cluster.
+const LEADER_TID: usize = 1;
+const FIRST_TASK_TID: usize = 10;
+
 /// Threads of a node.
-const KUBEADM: usize = 1;
-const MEMBER: usize = 2;
-const SPANS: usize = 3;
+const KUBEADM_TID: usize = 1;
+const MEMBER_TID: usize = 2;
+const SPANS_TID: usize = 3;
 
-struct Trace {
-    zero: Stamp,
-    last: Stamp,
+/// Viewers read times as doubles, which are exact up to here.
+const MAX_MICROSECONDS: u64 = (1 << 53) - 1;
+
+pub(super) fn render_trace(run: &State, case: &Case) -> io::Result<Vec<u8>> {
+    let cluster = &run.cluster;
+    let mut trace = TraceBuilder {
+        case,
+        cluster,
+        origin: run.zero.unwrap_or(case.began),
+        events: Vec::new(),
+    };
+
+    trace.add_process(CLUSTER_PID, "cluster");
+    for task in &case.tasks {
+        trace.add_task(task);
+    }
+    trace.add_leaders();
+    trace.add_clients();
+    for (index, (name, node)) in cluster.sorted().into_iter().enumerate() {
+        trace.add_node(FIRST_NODE_PID + index, name, node);
+    }
+
+    let document = json!({
+        "displayTimeUnit": "ms",
+        "otherData": {
+            "case": case.name,
+            "kubernetes": case.kubernetes,
+            "etcd": case.etcd,
+            "image": case.image,
+        },
+        "traceEvents": trace.events,
+    });
+    Ok(serde_json::to_vec(&document)?)
+}
+
+#[derive(Clone, Copy)]
+struct Thread {
+    pid: usize,
+    tid: usize,
+}
+
+struct TraceBuilder<'a> {
+    case: &'a Case,
+    cluster: &'a ClusterState,
+    origin: Stamp,
     events: Vec<Value>,
 }
 
-/// The trace of a case.
-///
-/// # Errors
-/// Never when writing to a vector.
-pub(super) fn json(state: &State, case: &Case) -> io::Result<Vec<u8>> {
-    let cluster = &state.cluster;
-    let mut trace = Trace {
-        zero: state.zero.unwrap_or(case.began),
-        last: cluster.now,
-        events: Vec::new(),
-    };
-    trace.cluster(case, cluster);
-    trace.clients(cluster);
-    for (at, (name, node)) in cluster.sorted().into_iter().enumerate() {
-        let process = FIRST_NODE + at;
-        trace.process(process, case.short(name));
-        trace.node(process, name, node, cluster);
-    }
-    let other = json!({"case": case.name, "kubernetes": case.kubernetes, "etcd": case.etcd, "image": case.image});
-    Ok(serde_json::to_vec(
-        &json!({"displayTimeUnit": "ms", "otherData": other, "traceEvents": trace.events}),
-    )?)
-}
+/// What a case consists of.
+impl TraceBuilder<'_> {
+    fn add_task(&mut self, task: &Task) {
+        let Some(period) = task_period(task) else {
+            return;
+        };
+        let range = period.closed_at(self.cluster.now);
 
-impl Trace {
-    /// Microseconds from the start.
-    fn micros(&self, at: Stamp) -> u64 {
-        // viewers read them as doubles, which are exact up to here
-        u64::try_from(at.since(self.zero).as_micros())
-            .unwrap_or(u64::MAX)
-            .min((1 << 53) - 1)
-    }
-
-    fn process(&mut self, process: usize, name: &str) {
-        self.events.push(
-            json!({"ph": "M", "pid": process, "name": "process_name", "args": {"name": name}}),
-        );
-        self.events.push(json!({"ph": "M", "pid": process, "name": "process_sort_index", "args": {"sort_index": process}}));
-    }
-
-    fn thread(&mut self, (process, thread): (usize, usize), name: &str) {
-        self.events.push(json!({"ph": "M", "pid": process, "tid": thread, "name": "thread_name", "args": {"name": name}}));
-        self.events.push(json!({"ph": "M", "pid": process, "tid": thread, "name": "thread_sort_index", "args": {"sort_index": thread}}));
-    }
-
-    fn slice(
-        &mut self,
-        (process, thread): (usize, usize),
-        name: &str,
-        from: Stamp,
-        to: Stamp,
-        args: &Value,
-    ) {
-        let (ts, end) = (self.micros(from), self.micros(to));
-        let dur = end.saturating_sub(ts);
-        self.events.push(json!({"ph": "X", "pid": process, "tid": thread, "name": name, "ts": ts, "dur": dur, "args": args}));
-    }
-
-    fn instant(&mut self, (process, thread): (usize, usize), name: &str, at: Stamp, args: &Value) {
-        let ts = self.micros(at);
-        self.events.push(json!({"ph": "i", "s": "t", "pid": process, "tid": thread, "name": name, "ts": ts, "args": args}));
-    }
-
-    fn cluster(&mut self, case: &Case, cluster: &ClusterState) {
-        self.process(CLUSTER, "cluster");
         // tasks of a group run in parallel, so each has its own thread
-        for task in &case.tasks {
-            let Some((from, to)) = task.ran else { continue };
-            let on = (CLUSTER, 10 + task.plan.index);
-            self.thread(on, &format!("task {}", task.plan.index));
-            let args =
-                json!({"does": task.plan.what, "failed": task.failed(), "trouble": task.trouble()});
-            self.slice(on, &task.plan.name, from, to.unwrap_or(self.last), &args);
-            for seen in &task.verdicts {
-                let j = &seen.judgement;
-                let args = json!({"verdict": j.verdict, "wanted": j.wanted, "saw": j.saw, "events": j.evidence});
-                self.instant(
-                    on,
-                    &format!("{}: {}", crate::text::style::verdict(j.verdict).1, j.name),
-                    to.unwrap_or(self.last),
-                    &args,
-                );
+        let index = task.plan.index;
+        let thread = self.add_thread(
+            CLUSTER_PID,
+            FIRST_TASK_TID + index,
+            &format!("task {index}"),
+        );
+        let args =
+            json!({"does": task.plan.what, "failed": task.failed(), "trouble": task.trouble()});
+        self.add_slice(thread, &task.plan.name, range, &args);
+
+        for verdict in &task.verdicts {
+            let judgement = &verdict.judgement;
+            let name = format!("{}: {}", verdict_label(judgement.verdict), judgement.name);
+            let args = json!({
+                "verdict": judgement.verdict,
+                "wanted": judgement.wanted,
+                "saw": judgement.saw,
+                "events": judgement.evidence,
+            });
+            self.add_instant(thread, &name, range.end, &args);
+        }
+    }
+
+    fn add_leaders(&mut self) {
+        if self.cluster.terms.is_empty() {
+            return;
+        }
+
+        let thread = self.add_thread(CLUSTER_PID, LEADER_TID, "leader");
+        for (term, period) in leader_terms(self.cluster) {
+            let leader = match leader_node(self.cluster, term) {
+                Some(node) => self.case.short(node).to_owned(),
+                None if has_leader(term) => term.leader.to_string(),
+                None => "no leader".to_owned(),
+            };
+            let args = json!({"term": term.term, "member": term.leader});
+            self.add_slice(thread, &leader, period.closed_at(self.cluster.now), &args);
+        }
+    }
+
+    fn add_clients(&mut self) {
+        if self.cluster.clients.is_empty() {
+            return;
+        }
+
+        self.add_process(CLIENTS_PID, "clients");
+        for (index, (name, client)) in self.cluster.clients.iter().enumerate() {
+            let thread = self.add_thread(CLIENTS_PID, index + 1, name);
+            for call in &client.calls {
+                self.add_client_call(thread, call);
             }
         }
-        if !cluster.terms.is_empty() {
-            self.thread((CLUSTER, 1), "leader");
+    }
+
+    fn add_client_call(&mut self, thread: Thread, call: &KeptCall) {
+        let operation = match call.op {
+            Op::Write => "write",
+            Op::Read => "read",
+        };
+        let result = match call.why {
+            None => "ok",
+            Some(_) if call.unknown => "unknown",
+            Some(_) => "failed",
+        };
+
+        let args = json!({"end": result, "why": call.why});
+        self.add_slice(
+            thread,
+            operation,
+            TimeRange::new(call.began, call.ended),
+            &args,
+        );
+    }
+
+    fn add_node(&mut self, pid: usize, name: &str, node: &NodeState) {
+        self.add_process(pid, self.case.short(name));
+        let kubeadm_thread = self.add_thread(pid, KUBEADM_TID, "kubeadm");
+        let member_thread = self.add_thread(pid, MEMBER_TID, "etcd member");
+        let spans_thread = self.add_thread(pid, SPANS_TID, "spans");
+
+        self.add_node_start(kubeadm_thread, node);
+        for run in &node.kubeadm {
+            self.add_kubeadm_run(kubeadm_thread, run);
         }
-        for (at, reign) in cluster.terms.iter().enumerate() {
-            let to = cluster
-                .terms
-                .get(at + 1)
-                .map_or(self.last, |next| next.from);
-            let owner = cluster
-                .lives
-                .get(&reign.leader)
-                .and_then(|life| life.node.as_deref());
-            let nobody = || {
-                if reign.leader.0 == 0 {
-                    "no leader".to_owned()
-                } else {
-                    reign.leader.to_string()
-                }
-            };
-            let who = owner.map_or_else(nobody, |name| case.short(name).to_owned());
-            self.slice(
-                (CLUSTER, 1),
-                &who,
-                reign.from,
-                to,
-                &json!({"term": reign.term, "member": reign.leader}),
+        for (id, member) in &self.cluster.lives {
+            if member.is_on(name) {
+                self.add_member(member_thread, *id, member);
+            }
+        }
+        for span in join_spans(node) {
+            self.add_slice(
+                spans_thread,
+                span.kind.as_str(),
+                span_range(span),
+                &json!({}),
             );
         }
+        self.add_counters(pid, name);
     }
 
-    fn clients(&mut self, cluster: &ClusterState) {
-        if !cluster.clients.is_empty() {
-            self.process(CLIENTS, "clients");
-        }
-        for (at, (name, client)) in cluster.clients.iter().enumerate() {
-            let on = (CLIENTS, at + 1);
-            self.thread(on, name);
-            for KeptCall {
-                op,
-                began,
-                ended,
-                why,
-                unknown,
-            } in &client.calls
-            {
-                let word = match op {
-                    Op::Write => "write",
-                    Op::Read => "read",
-                };
-                let end = match (why, unknown) {
-                    (None, _) => "ok",
-                    (Some(_), false) => "failed",
-                    (Some(_), true) => "unknown",
-                };
-                self.slice(on, word, *began, *ended, &json!({"end": end, "why": why}));
-            }
-        }
-    }
-
-    fn node(&mut self, process: usize, name: &str, node: &NodeState, cluster: &ClusterState) {
-        for (thread, word) in [
-            (KUBEADM, "kubeadm"),
-            (MEMBER, "etcd member"),
-            (SPANS, "spans"),
-        ] {
-            self.thread((process, thread), word);
-        }
-        for (work, began, took) in &node.works {
-            let word = match work {
+    fn add_node_start(&mut self, thread: Thread, node: &NodeState) {
+        for &(work, start, took) in &node.works {
+            let name = match work {
                 Work::CreateNode => "create",
                 Work::Boot => "boot",
                 // kubeadm has its own slices
                 _ => continue,
             };
-            self.slice(
-                (process, KUBEADM),
-                word,
-                *began,
-                began.after(*took),
+            self.add_slice(
+                thread,
+                name,
+                TimeRange::new(start, start.after(took)),
                 &json!({}),
             );
         }
-        for run in &node.kubeadm {
-            // timestamps from a file are not trusted, and may run backwards
-            let end = run.ended.unwrap_or(self.last).max(run.began);
-            let args = json!({"passed": run.passed(), "error": run.failure()});
-            self.slice(
-                (process, KUBEADM),
-                &format!("kubeadm {}", run.command),
-                run.began,
-                end,
-                &args,
+    }
+
+    fn add_kubeadm_run(&mut self, thread: Thread, run: &KubeadmRun) {
+        // timestamps from a file are not trusted, and may run backwards
+        let end = run.ended.unwrap_or(self.cluster.now).max(run.began);
+        let args = json!({"passed": run.passed(), "error": run.failure()});
+        self.add_slice(
+            thread,
+            &format!("kubeadm {}", run.command),
+            TimeRange::new(run.began, end),
+            &args,
+        );
+
+        for (phase, period) in kubeadm_phases(run) {
+            // limited to its command, so that viewers nest it correctly
+            let range = period.closed_at(end);
+            let nested = TimeRange::new(
+                range.start.clamp(run.began, end),
+                range.end.clamp(run.began, end),
             );
-            for (at, (phase, seen)) in run.phases.iter().enumerate() {
-                let to = run.phases.get(at + 1).map_or(end, |(_, next)| *next);
-                // limited to its command, so that viewers nest it correctly
-                self.slice(
-                    (process, KUBEADM),
-                    phase,
-                    (*seen).clamp(run.began, end),
-                    to.clamp(run.began, end),
-                    &json!({}),
-                );
-            }
+            self.add_slice(thread, phase, nested, &json!({}));
         }
-        for (id, life) in cluster
-            .lives
-            .iter()
-            .filter(|(_, life)| life.node.as_deref() == Some(name))
-        {
-            let mut moments: Vec<(Stamp, Moment)> = life
-                .moments
-                .iter()
-                .map(|(moment, sight)| (sight.at, *moment))
-                .collect();
-            moments.sort();
-            for (at, (from, moment)) in moments.iter().enumerate() {
-                let to = moments.get(at + 1).map_or(self.last, |(next, _)| *next);
-                let word = match moment {
-                    Moment::Announced => "announced",
-                    Moment::Founded => "founded",
-                    Moment::Started => "started",
-                    Moment::PeerActive => "peers connected",
-                    Moment::CaughtUp => "caught up",
-                    Moment::Promoted => "voter",
-                    Moment::GatePassed => "connected for long enough",
-                    Moment::Removed => continue,
-                };
-                self.slice((process, MEMBER), word, *from, to, &json!({"member": id}));
-            }
-        }
-        for (span, _) in &node.spans {
-            self.slice(
-                (process, SPANS),
-                span.kind.as_str(),
-                span.began,
-                span.began.after(span.took),
-                &json!({}),
+    }
+
+    fn add_member(&mut self, thread: Thread, id: MemberId, member: &Life) {
+        let milestones = milestones_by_time(member);
+        for (index, &(start, milestone)) in milestones.iter().enumerate() {
+            let state = match milestone {
+                Moment::Announced => "announced",
+                Moment::Founded => "founded",
+                Moment::Started => "started",
+                Moment::PeerActive => "peers connected",
+                Moment::CaughtUp => "caught up",
+                Moment::Promoted => "voter",
+                Moment::GatePassed => "connected for long enough",
+                Moment::Removed => continue,
+            };
+            let end = milestones
+                .get(index + 1)
+                .map_or(self.cluster.now, |(next_start, _)| *next_start);
+            self.add_slice(
+                thread,
+                state,
+                TimeRange::new(start, end),
+                &json!({"member": id}),
             );
         }
-        for (component, measure, points) in cluster.measures.over_time(name) {
-            let counter = format!("{component} {}", word(measure));
-            for (at, value) in points {
-                let ts = self.micros(at);
-                self.events.push(json!({"ph": "C", "pid": process, "name": counter, "ts": ts, "args": {"value": value}}));
+    }
+
+    fn add_counters(&mut self, pid: usize, node: &str) {
+        for (component, measure, points) in self.cluster.measures.over_time(node) {
+            let name = format!("{component} {}", name_with_unit(measure));
+            for (time, value) in points {
+                self.events.push(json!({
+                    "ph": "C",
+                    "pid": pid,
+                    "name": name,
+                    "ts": self.microseconds(time),
+                    "args": {"value": value},
+                }));
             }
         }
     }
 }
 
-/// The name with its unit, because a counter has no field for it.
-fn word(measure: Measure) -> &'static str {
+/// The events of the format.
+impl TraceBuilder<'_> {
+    fn add_process(&mut self, pid: usize, name: &str) {
+        for (key, args) in [
+            ("process_name", json!({"name": name})),
+            ("process_sort_index", json!({"sort_index": pid})),
+        ] {
+            self.events
+                .push(json!({"ph": "M", "pid": pid, "name": key, "args": args}));
+        }
+    }
+
+    fn add_thread(&mut self, pid: usize, tid: usize, name: &str) -> Thread {
+        for (key, args) in [
+            ("thread_name", json!({"name": name})),
+            ("thread_sort_index", json!({"sort_index": tid})),
+        ] {
+            self.events
+                .push(json!({"ph": "M", "pid": pid, "tid": tid, "name": key, "args": args}));
+        }
+        Thread { pid, tid }
+    }
+
+    fn add_slice(&mut self, thread: Thread, name: &str, range: TimeRange, args: &Value) {
+        let start = self.microseconds(range.start);
+        let duration = self.microseconds(range.end).saturating_sub(start);
+        self.events.push(json!({
+            "ph": "X",
+            "pid": thread.pid,
+            "tid": thread.tid,
+            "name": name,
+            "ts": start,
+            "dur": duration,
+            "args": args,
+        }));
+    }
+
+    fn add_instant(&mut self, thread: Thread, name: &str, time: Stamp, args: &Value) {
+        self.events.push(json!({
+            "ph": "i",
+            "s": "t",
+            "pid": thread.pid,
+            "tid": thread.tid,
+            "name": name,
+            "ts": self.microseconds(time),
+            "args": args,
+        }));
+    }
+
+    fn microseconds(&self, time: Stamp) -> u64 {
+        let since_origin = time.since(self.origin).as_micros();
+        u64::try_from(since_origin)
+            .unwrap_or(u64::MAX)
+            .min(MAX_MICROSECONDS)
+    }
+}
+
+/// A counter has no field for its unit.
+fn name_with_unit(measure: Measure) -> &'static str {
     match measure {
         Measure::Cpu => "CPU time (µs/s)",
         Measure::Rss => "resident memory (bytes)",
@@ -280,47 +345,57 @@ pub(super) mod tests {
     use super::*;
     use crate::state::fixture::{Script, run_of};
 
-    fn trace(script: &Script) -> Value {
-        let state = run_of(script);
-        let bytes = json(&state, state.cases().last().expect("a case")).expect("written");
+    fn trace_of(script: &Script) -> Value {
+        let run = run_of(script);
+        let bytes = render_trace(&run, run.cases().last().expect("a case")).expect("written");
         serde_json::from_slice(&bytes).expect("JSON")
+    }
+
+    fn events(trace: &Value) -> &[Value] {
+        trace["traceEvents"].as_array().expect("a list of events")
+    }
+
+    fn integer(event: &Value, key: &str) -> u64 {
+        event[key]
+            .as_u64()
+            .unwrap_or_else(|| panic!("{key} is no whole number in {event}"))
+    }
+
+    /// Microseconds are read as doubles.
+    fn assert_exact_time(event: &Value, key: &str) {
+        assert!(integer(event, key) < 1 << 53, "{key} of {event}");
     }
 
     /// Checks the rules of Chrome's trace format ("Trace Event Format"), because Perfetto silently drops invalid events.
     pub(in crate::report) fn assert_valid(bytes: &[u8]) {
         let trace: Value = serde_json::from_slice(bytes).expect("JSON");
-        let events = trace["traceEvents"].as_array().expect("a list of events");
-        let (mut processes, mut threads) = (BTreeSet::new(), BTreeSet::new());
+        let mut processes = BTreeSet::new();
+        let mut threads = BTreeSet::new();
         let mut named: BTreeSet<(u64, Option<u64>)> = BTreeSet::new();
-        for event in events {
-            let number = |key: &str| {
-                event[key]
-                    .as_u64()
-                    .unwrap_or_else(|| panic!("{key} is no whole number in {event}"))
-            };
-            let pid = number("pid");
+
+        for event in events(&trace) {
+            let pid = integer(event, "pid");
             assert!(
                 event["name"].as_str().is_some_and(|name| !name.is_empty()),
                 "{event}"
             );
-            // microseconds are read as doubles
-            let time = |key: &str| assert!(number(key) < 1 << 53, "{key} of {event}");
+
             match event["ph"].as_str().expect("a phase") {
                 "X" => {
-                    time("ts");
-                    time("dur");
-                    threads.insert((pid, number("tid")));
+                    assert_exact_time(event, "ts");
+                    assert_exact_time(event, "dur");
+                    threads.insert((pid, integer(event, "tid")));
                 }
                 "i" => {
-                    time("ts");
+                    assert_exact_time(event, "ts");
                     assert!(
                         ["t", "p", "g"].contains(&event["s"].as_str().unwrap_or_default()),
                         "{event}"
                     );
-                    threads.insert((pid, number("tid")));
+                    threads.insert((pid, integer(event, "tid")));
                 }
                 "C" => {
-                    time("ts");
+                    assert_exact_time(event, "ts");
                     let args = event["args"].as_object().expect("series");
                     assert!(
                         !args.is_empty() && args.values().all(Value::is_number),
@@ -337,13 +412,14 @@ pub(super) mod tests {
                         );
                     }
                     "process_sort_index" | "thread_sort_index" => {
-                        assert!(event["args"]["sort_index"].is_number(), "{event}")
+                        assert!(event["args"]["sort_index"].is_number(), "{event}");
                     }
                     other => panic!("metadata {other}"),
                 },
                 other => panic!("phase {other}"),
             }
         }
+
         for (pid, tid) in threads {
             assert!(
                 named.contains(&(pid, Some(tid))),
@@ -357,7 +433,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn every_event_is_as_the_format_wants_it() {
+    fn every_event_follows_the_format() {
         for script in [
             Script::passing(),
             Script::failing(),
@@ -366,31 +442,51 @@ pub(super) mod tests {
             Script::hostile(),
             Script::matrix(),
         ] {
-            let trace = trace(&script);
-            assert!(
-                trace["traceEvents"]
-                    .as_array()
-                    .is_some_and(|events| events.len() > 3)
-            );
+            let trace = trace_of(&script);
+            assert!(events(&trace).len() > 3);
             assert_valid(trace.to_string().as_bytes());
         }
-        let spoilt = |change: &str, to: &str| {
-            let text = trace(&Script::passing()).to_string();
-            assert!(text.contains(change), "{change}");
-            std::panic::catch_unwind(|| assert_valid(text.replace(change, to).as_bytes())).is_err()
-        };
-        assert!(
-            spoilt("\"ph\":\"X\"", "\"ph\":\"Z\"")
-                && spoilt("\"dur\":", "\"duration\":")
-                && spoilt("\"thread_name\"", "\"thread\"")
-        );
-        assert!(
-            spoilt("\"pid\":10", "\"pid\":\"10\"") && spoilt("\"s\":\"t\"", "\"s\":\"thread\"")
-        );
     }
 
     #[test]
-    fn slices_of_a_thread_lie_beside_or_inside_each_other() {
+    fn the_check_of_the_format_finds_invalid_events() {
+        let text = trace_of(&Script::passing()).to_string();
+        for (valid, invalid) in [
+            (r#""ph":"X""#, r#""ph":"Z""#),
+            (r#""dur":"#, r#""duration":"#),
+            (r#""thread_name""#, r#""thread""#),
+            (r#""pid":10"#, r#""pid":"10""#),
+            (r#""s":"t""#, r#""s":"thread""#),
+        ] {
+            assert!(text.contains(valid), "{valid}");
+
+            let damaged = text.replace(valid, invalid);
+            let result = std::panic::catch_unwind(|| assert_valid(damaged.as_bytes()));
+            assert!(result.is_err(), "{invalid}");
+        }
+    }
+
+    #[derive(Debug)]
+    struct Slice {
+        thread: (u64, u64),
+        start: u64,
+        end: u64,
+    }
+
+    fn slices(trace: &Value) -> Vec<Slice> {
+        events(trace)
+            .iter()
+            .filter(|event| event["ph"] == "X")
+            .map(|event| Slice {
+                thread: (integer(event, "pid"), integer(event, "tid")),
+                start: integer(event, "ts"),
+                end: integer(event, "ts") + integer(event, "dur"),
+            })
+            .collect()
+    }
+
+    #[test]
+    fn slices_of_a_thread_are_separate_or_nested() {
         for script in [
             Script::passing(),
             Script::failing(),
@@ -398,21 +494,13 @@ pub(super) mod tests {
             Script::grouped(),
             Script::hostile(),
         ] {
-            let trace = trace(&script);
-            let events = trace["traceEvents"].as_array().expect("events");
-            let mut slices: Vec<(u64, u64, u64, u64)> = Vec::new();
-            for event in events.iter().filter(|event| event["ph"] == "X") {
-                let of = |key: &str| {
-                    event[key]
-                        .as_u64()
-                        .unwrap_or_else(|| panic!("{key} of {event}"))
-                };
-                slices.push((of("pid"), of("tid"), of("ts"), of("ts") + of("dur")));
-            }
-            for a in &slices {
-                for b in slices.iter().filter(|b| (b.0, b.1) == (a.0, a.1)) {
-                    let crosses = a.2 < b.2 && b.2 < a.3 && a.3 < b.3;
-                    assert!(!crosses, "{a:?} and {b:?}");
+            let slices = slices(&trace_of(&script));
+            for first in &slices {
+                for second in slices.iter().filter(|slice| slice.thread == first.thread) {
+                    let crosses = first.start < second.start
+                        && second.start < first.end
+                        && first.end < second.end;
+                    assert!(!crosses, "{first:?} and {second:?}");
                 }
             }
         }
@@ -420,18 +508,15 @@ pub(super) mod tests {
 
     #[test]
     fn what_a_node_did_is_under_its_name() {
-        let trace = trace(&Script::passing());
-        let events = trace["traceEvents"].as_array().expect("events");
+        let trace = trace_of(&Script::passing());
+        let events = events(&trace);
         let process = events
             .iter()
-            .find(|e| e["name"] == "process_name" && e["args"]["name"] == "control-plane-2")
+            .find(|event| {
+                event["name"] == "process_name" && event["args"]["name"] == "control-plane-2"
+            })
             .expect("a process");
-        let of = |name: &str| {
-            events
-                .iter()
-                .filter(|e| e["pid"] == process["pid"] && e["ph"] == "X" && e["name"] == name)
-                .count()
-        };
+
         for name in [
             "create",
             "boot",
@@ -441,12 +526,16 @@ pub(super) mod tests {
             "started",
             "voter",
         ] {
-            assert_eq!(of(name), 1, "{name}");
+            let slices = events.iter().filter(|event| {
+                event["pid"] == process["pid"] && event["ph"] == "X" && event["name"] == name
+            });
+            assert_eq!(slices.count(), 1, "{name}");
         }
+
         let verdicts: Vec<&str> = events
             .iter()
-            .filter(|e| e["ph"] == "i")
-            .filter_map(|e| e["name"].as_str())
+            .filter(|event| event["ph"] == "i")
+            .filter_map(|event| event["name"].as_str())
             .collect();
         assert!(verdicts.contains(&"PASS: members"), "{verdicts:?}");
     }

@@ -5,12 +5,14 @@ use std::fmt::Write as _;
 use super::style::{one_line, plain};
 
 /// Text in a paragraph, heading, list item or table cell.
+// RENAME: escape_markdown
 pub(crate) fn markdown(text: &str) -> String {
     let text = plain(text);
     let mut escaped = String::with_capacity(text.len());
 
     for (index, c) in text.char_indices() {
-        let (before, after) = (&text[..index], &text[index + c.len_utf8()..]);
+        let before = &text[..index];
+        let after = &text[index + c.len_utf8()..];
         let is_at_edge = before.is_empty() || after.is_empty();
         match c {
             '\n' => escaped += "<br>",
@@ -19,7 +21,7 @@ pub(crate) fn markdown(text: &str) -> String {
             '&' => escaped += "&amp;",
             // `@` and `#` link to users and issues. Spaces at an edge start a code block, or undo the emphasis around the text.
             _ if c == '@' || c == '#' || (c.is_whitespace() && is_at_edge) => {
-                drop(write!(escaped, "&#{};", u32::from(c)))
+                let _ = write!(escaped, "&#{};", u32::from(c));
             }
             _ if is_markup(before, c, after) => escaped.extend(['\\', c]),
             _ => escaped.push(c),
@@ -29,17 +31,17 @@ pub(crate) fn markdown(text: &str) -> String {
 }
 
 fn is_markup(before: &str, c: char, after: &str) -> bool {
-    let ends_list_number = || {
-        before.bytes().all(|byte| byte.is_ascii_digit())
-            && (after.is_empty() || after.starts_with(' '))
-    };
     match c {
         '-' | '+' | '=' => before.is_empty(),
         // A bare address becomes a link, in which backslashes are shown.
         ':' => after.starts_with("//"),
-        '.' => before.ends_with("www") || ends_list_number(),
+        '.' => before.ends_with("www") || is_dot_of_list_number(before, after),
         _ => "\\`*_{}[]()!|~$".contains(c),
     }
+}
+
+fn is_dot_of_list_number(before: &str, after: &str) -> bool {
+    before.bytes().all(|byte| byte.is_ascii_digit()) && (after.is_empty() || after.starts_with(' '))
 }
 
 /// Code within a line, outside of tables.
@@ -93,7 +95,8 @@ mod tests {
             | Options::ENABLE_STRIKETHROUGH
             | Options::ENABLE_TASKLISTS
             | Options::ENABLE_MATH;
-        let (mut elements, mut text) = (Vec::new(), String::new());
+        let mut elements = Vec::new();
+        let mut text = String::new();
         for event in Parser::new_ext(document, options) {
             match event {
                 Event::Text(part) | Event::Code(part) => text += &part,
@@ -118,7 +121,8 @@ mod tests {
     #[test]
     fn any_text_stays_text() {
         check_texts(2_000, |text| {
-            let (quoted, expected) = (markdown(text), plain(text));
+            let quoted = markdown(text);
+            let expected = plain(text);
             assert_literal(TABLE, &quoted, &expected);
             assert!(
                 !quoted.replace("\\://", "").contains("://") && !quoted.contains("www."),

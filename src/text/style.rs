@@ -3,34 +3,80 @@
 use crate::event::Verdict;
 pub use crate::sys::terminal::plain;
 
-/// The style of a line.
+/// What the colour of a line says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Tone {
     Plain,
     Good,
     Bad,
-    Doubt,
+    Warning,
     Faint,
 }
 
-/// The colour and word of a verdict.
-pub(crate) fn verdict(verdict: Verdict) -> (Tone, &'static str) {
-    match verdict {
-        Verdict::NotApplicable => (Tone::Faint, "N/A"),
-        Verdict::Pass => (Tone::Good, "PASS"),
-        Verdict::Known => (Tone::Doubt, "KNOWN"),
-        Verdict::Inconclusive => (Tone::Doubt, "INCONCLUSIVE"),
-        Verdict::Fail => (Tone::Bad, "FAIL"),
+impl Tone {
+    pub(crate) fn for_verdict(verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::NotApplicable => Self::Faint,
+            Verdict::Pass => Self::Good,
+            Verdict::Known | Verdict::Inconclusive => Self::Warning,
+            Verdict::Fail => Self::Bad,
+        }
+    }
+
+    fn ansi_code(self) -> Option<&'static str> {
+        match self {
+            Self::Plain => None,
+            Self::Good => Some("32"),
+            Self::Bad => Some("31;1"),
+            Self::Warning => Some("33"),
+            Self::Faint => Some("2"),
+        }
     }
 }
 
-/// The CSS class of a verdict on the report page.
-pub(crate) fn class(verdict: Verdict) -> &'static str {
+/// A line for a terminal, before it is coloured.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StyledLine {
+    pub(crate) tone: Tone,
+    pub(crate) text: String,
+}
+
+impl StyledLine {
+    pub(crate) fn new(tone: Tone, text: impl Into<String>) -> Self {
+        Self {
+            tone,
+            text: text.into(),
+        }
+    }
+
+    pub(crate) fn plain(text: impl Into<String>) -> Self {
+        Self::new(Tone::Plain, text)
+    }
+
+    pub(crate) fn good(text: impl Into<String>) -> Self {
+        Self::new(Tone::Good, text)
+    }
+
+    pub(crate) fn bad(text: impl Into<String>) -> Self {
+        Self::new(Tone::Bad, text)
+    }
+
+    pub(crate) fn warning(text: impl Into<String>) -> Self {
+        Self::new(Tone::Warning, text)
+    }
+
+    pub(crate) fn faint(text: impl Into<String>) -> Self {
+        Self::new(Tone::Faint, text)
+    }
+}
+
+pub(crate) fn verdict_label(verdict: Verdict) -> &'static str {
     match verdict {
-        Verdict::Pass => "pass",
-        Verdict::Known | Verdict::NotApplicable => "known",
-        Verdict::Inconclusive => "inconclusive",
-        Verdict::Fail => "fail",
+        Verdict::NotApplicable => "N/A",
+        Verdict::Pass => "PASS",
+        Verdict::Known => "KNOWN",
+        Verdict::Inconclusive => "INCONCLUSIVE",
+        Verdict::Fail => "FAIL",
     }
 }
 
@@ -39,78 +85,71 @@ pub(crate) fn one_line(text: &str) -> String {
     plain(text).replace('\n', "\\n")
 }
 
-/// `text` with what belongs before and after it; nothing if it is empty.
-pub(crate) fn unless_empty(before: &str, text: &str, after: &str) -> String {
+/// `text` between a prefix and a suffix; nothing at all if it is empty.
+pub(crate) fn surround_nonempty(prefix: &str, text: &str, suffix: &str) -> String {
     if text.is_empty() {
         String::new()
     } else {
-        format!("{before}{text}{after}")
+        format!("{prefix}{text}{suffix}")
     }
 }
 
 /// `3 passed, 1 known`; zeros are left out.
-pub(crate) fn counted(numbers: &[(usize, &str)]) -> String {
-    let there = numbers
+pub(crate) fn join_counts(counts: &[(usize, &str)]) -> String {
+    let parts: Vec<String> = counts
         .iter()
-        .filter(|(n, _)| *n > 0)
-        .map(|(n, word)| format!("{n} {word}"));
-    there.collect::<Vec<_>>().join(", ")
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, label)| format!("{count} {label}"))
+        .collect();
+    parts.join(", ")
 }
 
-/// Colours `text`.
-pub(crate) fn paint(tone: Tone, text: &str, colour: bool) -> String {
-    let code = match tone {
-        Tone::Plain => return text.to_owned(),
-        Tone::Good => "32",
-        Tone::Bad => "31;1",
-        Tone::Doubt => "33",
-        Tone::Faint => "2",
-    };
-    if colour {
-        format!("\x1b[{code}m{text}\x1b[0m")
-    } else {
-        text.to_owned()
+pub(crate) fn paint(tone: Tone, text: &str, use_colour: bool) -> String {
+    match tone.ansi_code() {
+        Some(code) if use_colour => format!("\x1b[{code}m{text}\x1b[0m"),
+        _ => text.to_owned(),
     }
 }
 
 /// Coloured lines of plain text, without a line feed after the last one.
-pub(crate) fn painted(lines: &[(Tone, String)], colour: bool) -> String {
-    lines
+pub(crate) fn paint_lines(lines: &[StyledLine], use_colour: bool) -> String {
+    let painted: Vec<String> = lines
         .iter()
-        .map(|(tone, line)| paint(*tone, &plain(line), colour))
-        .collect::<Vec<_>>()
-        .join("\n")
+        .map(|line| paint(line.tone, &plain(&line.text), use_colour))
+        .collect();
+    painted.join("\n")
 }
 
 /// Width of plain text in columns.
-pub(crate) fn width(text: &str) -> usize {
+pub(crate) fn display_width(text: &str) -> usize {
     console::measure_text_width(text)
 }
 
 /// Plain text, cut with `…` if it is wider than `columns`.
-pub(crate) fn cut(text: &str, columns: usize) -> String {
-    console::truncate_str(text, columns, if columns == 0 { "" } else { "…" }).into_owned()
-}
-
-/// At most this many characters of a message, without its middle: an error ends with its cause, and a verdict with its doubts.
-pub(crate) fn shorten(text: &str, most: usize) -> String {
-    let all: Vec<char> = text.chars().collect();
-    if all.len() <= most {
-        return text.to_owned();
-    }
-    let half = most.saturating_sub(1) / 2;
-    all[..half]
-        .iter()
-        .chain(&['…'])
-        .chain(&all[all.len() - half..])
-        .collect()
+pub(crate) fn truncate_to_width(text: &str, columns: usize) -> String {
+    let ellipsis = if columns == 0 { "" } else { "…" };
+    console::truncate_str(text, columns, ellipsis).into_owned()
 }
 
 /// Plain text in exactly this many columns.
-pub(crate) fn fit(text: &str, columns: usize) -> String {
-    let text = cut(text, columns);
-    let missing = columns - width(&text).min(columns);
-    text + &" ".repeat(missing)
+pub(crate) fn fit_to_width(text: &str, columns: usize) -> String {
+    let text = truncate_to_width(text, columns);
+    let padding = columns.saturating_sub(display_width(&text));
+    text + &" ".repeat(padding)
+}
+
+/// Cuts out the middle of a long message, because an error ends with its cause, and a verdict with its caveats.
+// RENAME: shorten_middle
+pub(crate) fn shorten(text: &str, max_chars: usize) -> String {
+    let chars: Vec<char> = text.chars().collect();
+    if chars.len() <= max_chars {
+        return text.to_owned();
+    }
+
+    let half = max_chars.saturating_sub(1) / 2;
+    let start: String = chars[..half].iter().collect();
+    let end: String = chars[chars.len() - half..].iter().collect();
+    format!("{start}…{end}")
 }
 
 #[cfg(test)]
@@ -124,7 +163,7 @@ mod tests {
 
     #[test]
     fn text_is_cut_by_columns_not_characters() {
-        for (text, columns, want) in [
+        for (text, columns, expected) in [
             ("abc", 3, "abc"),
             ("abcd", 3, "ab…"),
             ("東京都", 5, "東京…"),
@@ -132,21 +171,25 @@ mod tests {
             ("ab", 1, "…"),
             ("ab", 0, ""),
         ] {
-            assert_eq!(cut(text, columns), want, "{text} in {columns}");
+            assert_eq!(
+                truncate_to_width(text, columns),
+                expected,
+                "{text} in {columns}"
+            );
         }
-        assert_eq!(fit("東京都", 4), "東… ");
-        assert_eq!(fit("a", 3), "a  ");
+        assert_eq!(fit_to_width("東京都", 4), "東… ");
+        assert_eq!(fit_to_width("a", 3), "a  ");
     }
 
     #[test]
     fn a_long_message_keeps_its_beginning_and_its_end() {
-        for (text, most, want) in [
+        for (text, max_chars, expected) in [
             ("abcde", 5, "abcde"),
             ("abcdef", 5, "ab…ef"),
             ("東京都庁舎前", 4, "東…前"),
             ("", 0, ""),
         ] {
-            assert_eq!(shorten(text, most), want, "{text} in {most}");
+            assert_eq!(shorten(text, max_chars), expected, "{text} in {max_chars}");
         }
     }
 }

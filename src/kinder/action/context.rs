@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{ActionError, Result, secrets};
+use super::{ActionError, CommandFailure, Refusal, Result, secrets};
 use crate::agent::{Output, Pipe};
 use crate::cluster::node::{Node, Overrides, Pretend, Role, patches, path};
-use crate::cluster::{self, Cluster, Images, NodePlace, Topology};
+use crate::cluster::{self, Cluster, Found, Images, NodePlace, Topology};
 use crate::engine::Runtime;
 use crate::engine::label::{self, Lifetime};
 use crate::event::Event;
@@ -22,17 +22,18 @@ use crate::sys::wait::{Attempt, Patience, wait};
 use crate::sys::{random, shell};
 use crate::workflow::Discovery;
 
-/// Timeout for finding the nodes and reaching their agents.
-const ATTACH: Duration = Duration::from_secs(10);
-/// Interval between two checks while waiting.
-const EVERY: Duration = Duration::from_millis(500);
+/// For finding the nodes and reaching their agents.
+const ATTACH_TIMEOUT: Duration = Duration::from_secs(10);
+/// For commands in a node that answer at once.
+const QUICK_COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// An action's options.
 #[derive(Clone, Debug)]
+// RENAME: ActionOptions
 pub struct Options {
-    /// The cluster.
+    // RENAME: cluster_name
     pub name: String,
-    /// Only this node, by its full name.
+    /// A node's full name.
     pub only_node: Option<String>,
     /// Print what would be done, and do nothing.
     pub dry_run: bool,
@@ -40,7 +41,8 @@ pub struct Options {
     pub wait: Duration,
     /// The order in which nodes join.
     pub order: Order,
-    /// The version to upgrade to, `v1.37.2`.
+    /// Such as `v1.37.2`.
+    // RENAME: upgrade_version
     pub upgrade: Option<String>,
     /// Patches for kubeadm: file name and contents.
     pub patches: Vec<(String, Vec<u8>)>,
@@ -48,7 +50,6 @@ pub struct Options {
     pub kubeadm_overrides: KubeadmOverrides,
 }
 
-/// A cluster that is worked on.
 pub(super) struct ActionContext {
     pub(super) world: World,
     pub(super) cluster: Arc<Cluster>,
@@ -56,306 +57,315 @@ pub(super) struct ActionContext {
     pub(super) stop: Stop,
 }
 
-/// The version of a node's kubeadm; if kubeadm does not answer, the one in the node's version file.
-async fn kubeadm_on(node: &Node, dry_run: bool) -> Result<String> {
-    let told = if dry_run {
-        String::new()
-    } else {
-        node.script("kubeadm version -o short", &[], ATTACH)
-            .await
-            .unwrap_or_default()
-    };
-    match told.trim() {
-        "" => Ok(String::from_utf8_lossy(&node.read(path::VERSION).await?)
-            .trim()
-            .to_owned()),
-        told => Ok(told.to_owned()),
-    }
-}
-
 impl ActionContext {
     /// Finds the cluster and connects to its nodes.
-    pub(super) async fn of(
+    pub(super) async fn connect(
         mut options: Options,
-        runtime: &Arc<dyn Runtime>,
+        engine: &Arc<dyn Runtime>,
         events: &Bus,
         stop: &Stop,
     ) -> Result<Self> {
-        let mut runtime = runtime.clone();
+        let mut engine = engine.clone();
         if options.dry_run {
-            let events = events.clone();
-            let redact = Redactor::new([secrets::TOKEN.to_owned(), secrets::certificate_key()]);
-            let tell = Arc::new(move |text: &str| events.note(redact.apply(text)));
-            runtime = Arc::new(Pretend::new(runtime, tell));
+            engine = dry_run_engine(engine, events.clone());
             options.wait = Duration::ZERO;
             // a dry run has not made a CA
             options.kubeadm_overrides.allow_no_ca = true;
         }
-        let found = cluster::find(runtime.as_ref(), &options.name).await?;
-        let mut cluster = cluster::attach(&runtime, &options.name, ATTACH).await?;
-        if cluster.is_etcd_alone() {
-            return Err(ActionError::Not(format!(
-                "cluster {:?} is etcd alone, without kubeadm",
-                options.name
-            )));
-        }
-        cluster.secrets = secrets::secrets();
-        for node in cluster.nodes.clone() {
-            let own = kubeadm_on(&node, options.dry_run).await?;
-            if own != cluster.kubernetes && !own.is_empty() {
-                cluster.skew.insert(node.name.clone(), own);
-            }
-        }
-        let cluster = Arc::new(cluster);
-        let place = |node: &Arc<Node>| NodePlace {
-            name: node.name.clone(),
-            role: node.role,
-            index: node.index,
-            version: None,
-        };
-        let kubeconfig = found
-            .nodes
-            .first()
-            .and_then(|node| node.labels.get(label::KUBECONFIG))
-            .map(PathBuf::from);
-        let world = World {
-            topology: Topology {
-                name: found.name.clone(),
-                nodes: cluster.nodes.iter().map(place).collect(),
-                load_balancer: found.load_balancer.is_some(),
-                discovery: Discovery::Token,
-                ..Topology::default()
-            },
-            images: Images {
-                kubernetes: Some(cluster.kubernetes.clone()),
-                ..Images::default()
-            },
-            overrides: Overrides::default(),
-            run: found.run.clone(),
-            seed: random::seed().unwrap_or_default(),
-            lifetime: Lifetime::Kept,
-            removal: Duration::ZERO,
-            logs: None,
-            kubeconfig: kubeconfig.filter(|_| !options.dry_run),
-            env: Vec::new(),
-            load: None,
-            runtime,
-            events: events.clone(),
-            cluster: Some(cluster.clone()),
-            management: None,
-            observer: None,
-            inspects_nodes: false,
-            faults: Faults::default(),
-            kubeadm_overrides: options.kubeadm_overrides.clone(),
-        };
+
+        let existing = cluster::find(engine.as_ref(), &options.name).await?;
+        let cluster = Arc::new(attach_cluster(&engine, &options).await?);
         let context = Self {
-            world,
+            world: step_context(&existing, &cluster, &options, engine, events),
             cluster,
             options,
             stop: stop.clone(),
         };
+
+        // also refused by actions that do not read the option
         if let Some(name) = &context.options.only_node {
-            context.named(name)?;
+            context.find_node(name)?;
         }
         Ok(context)
     }
 
-    fn named(&self, name: &str) -> Result<Arc<Node>> {
-        if let Some(down) = self.cluster.absent.iter().find(|node| node.name == name) {
-            return Err(ActionError::Not(down.to_string()));
+    fn find_node(&self, name: &str) -> Result<Arc<Node>> {
+        if let Some(absent) = self.cluster.absent.iter().find(|node| node.name == name) {
+            return Err(Refusal::AbsentNode(absent.clone()).into());
         }
-        let names = || {
-            self.cluster
-                .nodes
-                .iter()
-                .map(|node| node.name.as_str())
-                .collect::<Vec<_>>()
-                .join(", ")
-        };
-        let found = self
-            .cluster
-            .nodes
-            .iter()
-            .find(|node| node.name == name)
-            .cloned();
-        found.ok_or_else(|| {
-            ActionError::Not(format!(
-                "no node {name:?} in cluster {:?}; its nodes are {}",
-                self.cluster.name,
-                names()
-            ))
-        })
+
+        let nodes = &self.cluster.nodes;
+        match nodes.iter().find(|node| node.name == name) {
+            Some(node) => Ok(node.clone()),
+            None => Err(ActionError::Refused(Refusal::UnknownNode {
+                name: name.to_owned(),
+                cluster: self.cluster.name.clone(),
+                nodes: nodes.iter().map(|node| node.name.clone()).collect(),
+            })),
+        }
     }
 
-    /// The selected nodes: control planes, then workers; or only the one that the options name.
-    pub(super) fn meant(&self) -> Result<Vec<Arc<Node>>> {
+    /// Control planes, then workers; or only the node that the options name.
+    pub(super) fn selected_nodes(&self) -> Result<Vec<Arc<Node>>> {
         if let Some(name) = &self.options.only_node {
-            return Ok(vec![self.named(name)?]);
+            return Ok(vec![self.find_node(name)?]);
         }
+
         let mut nodes = self.cluster.nodes.clone();
         nodes.sort_by_key(|node| (node.role, node.index));
         Ok(nodes)
     }
 
-    /// The workers.
-    pub(super) fn workers(&self) -> impl Iterator<Item = &Arc<Node>> {
+    /// Whether it is the control plane that runs `kubeadm init`.
+    pub(super) fn is_first(&self, node: &Node) -> bool {
+        node.index == self.cluster.first().index
+    }
+
+    pub(super) fn has_workers(&self) -> bool {
         self.cluster
             .nodes
             .iter()
-            .filter(|node| node.role == Role::Worker)
+            .any(|node| node.role == Role::Worker)
     }
 
-    /// A control plane whose API server is ready.
-    pub(super) async fn serving(&self) -> Result<Arc<Node>> {
-        let found = self.cluster.serving().await;
-        found.cloned().map_err(|saw| {
+    pub(super) async fn node_with_ready_api_server(&self) -> Result<Arc<Node>> {
+        match self.cluster.serving().await {
+            Ok(node) => Ok(node.clone()),
             // only `kubeadm init` creates this file
-            let hint = if saw.contains("admin.conf: No such file") {
-                format!(
-                    "\nhint: is it initialised? `joinder do kubeadm-init --name {}`",
-                    self.cluster.name
-                )
-            } else {
-                String::new()
-            };
-            ActionError::Saw {
-                what: "no control plane's API server is ready".into(),
-                saw: saw + &hint,
+            Err(reason) if reason.contains("admin.conf: No such file") => {
+                Err(ActionError::NotInitialized {
+                    cluster: self.cluster.name.clone(),
+                    reason,
+                })
             }
-        })
+            Err(reason) => Err(ActionError::NoApiServer { reason }),
+        }
     }
 
-    /// Waits as long as the options say.
-    pub(super) fn patience(&self) -> Patience {
+    /// For a wait that is as long as the options say.
+    pub(super) fn wait_options(&self) -> Patience {
         Patience {
             limit: self.options.wait,
-            every: EVERY,
+            every: POLL_INTERVAL,
             stop: self.stop.soft.clone(),
         }
     }
 
-    /// Waits until a check succeeds, and then publishes `done`. Does nothing if the options say not to wait.
-    pub(super) async fn until(
-        &self,
-        what: String,
-        done: &str,
-        check: impl AsyncFn() -> Result<(), String>,
-    ) -> Result<()> {
+    /// Waits until the node is Ready, its static pods are Ready, and its etcd member is a started voter.
+    /// Does nothing if the options say not to wait.
+    pub(super) async fn wait_until_ready(&self, node: &Node) -> Result<()> {
         if self.options.wait.is_zero() {
             return Ok(());
         }
-        wait(what, &self.patience(), || async {
-            check().await.map_or_else(Attempt::NotYet, Attempt::Done)
-        })
-        .await?;
-        if !done.is_empty() {
-            self.note(done);
-        }
-        Ok(())
-    }
-
-    /// Waits until the node is Ready, its static pods are Ready, and its etcd member is a started voter.
-    pub(super) async fn settled(&self, node: &Node) -> Result<()> {
-        let voter = if self.cluster.has_member(node) {
+        let and_voter = if self.cluster.has_member(node) {
             ", and a voter of etcd"
         } else {
             ""
         };
-        let (what, done) = (
-            format!("{} in cluster {}", node.name, self.cluster.name),
-            format!("{} is Ready{voter}", node.name),
-        );
-        self.until(what, &done, || self.cluster.settled(node)).await
+
+        let subject = format!("{} in cluster {}", node.name, self.cluster.name);
+        wait(subject, &self.wait_options(), || async {
+            match self.cluster.settled(node).await {
+                Ok(()) => Attempt::Done(()),
+                Err(reason) => Attempt::NotYet(reason),
+            }
+        })
+        .await?;
+
+        self.note(format!("{} is Ready{and_voter}", node.name));
+        Ok(())
     }
 
-    /// Publishes a note.
     pub(super) fn note(&self, text: impl Into<String>) {
         self.world.events.note(text);
     }
 
-    /// Publishes a warning.
     pub(super) fn warn(&self, text: impl Into<String>) {
         self.world.events.warn(text);
     }
 
-    /// Prints a line of the action's output.
-    pub(super) fn say(&self, node: &str, line: &str) {
+    /// Publishes a line of the action's output.
+    pub(super) fn print(&self, node: &Node, line: &str) {
         let line = self.world.redactor().apply(line);
         self.world.events.publish(Event::Output {
             index: 0,
-            node: node.to_owned(),
+            node: node.name.clone(),
             error: false,
             line,
         });
     }
 
     /// Runs kubectl in a node, prints its output, and returns what it wrote to standard output.
-    pub(super) async fn kubectl(&self, node: &Node, args: &[&str]) -> Result<String> {
-        let argv: Vec<String> = ["kubectl", "--kubeconfig", path::ADMIN_CONF]
-            .iter()
-            .chain(args)
-            .map(|word| (*word).to_owned())
-            .collect();
-        let shown = self.world.redactor().apply(&shell::line(&argv));
+    pub(super) async fn run_kubectl(&self, node: &Node, args: &[&str]) -> Result<String> {
+        let mut argv = ["kubectl", "--kubeconfig", path::ADMIN_CONF]
+            .map(String::from)
+            .to_vec();
+        argv.extend(args.iter().copied().map(String::from));
+        let command = self.world.redactor().apply(&shell::line(&argv));
         if !self.options.dry_run {
-            self.note(format!("{} $ {shown}", node.name));
+            self.note(format!("{} $ {command}", node.name));
         }
+
         let mut process = node.command(argv, BTreeMap::new());
-        let mut written = String::new();
-        let failed = |how: String| ActionError::Saw {
-            what: format!("{}: {shown}", node.name),
-            saw: how,
-        };
-        loop {
+        let mut stdout = String::new();
+        let failure = loop {
             let Some(output) = process.next_or_stop(&self.stop).await else {
-                return Err(failed("stopped".into()));
+                break CommandFailure::Stopped;
             };
             match output? {
                 Output::Line { pipe, text, .. } => {
-                    self.say(&node.name, &text);
+                    self.print(node, &text);
                     if pipe == Pipe::Out {
-                        written.push_str(&text);
-                        written.push('\n');
+                        stdout.push_str(&text);
+                        stdout.push('\n');
                     }
                 }
-                Output::Exited { .. } if process.is_stopped() => {
-                    return Err(failed("stopped".into()));
-                }
-                Output::Exited { code: Some(0), .. } => return Ok(written),
-                Output::Exited { code, .. } => {
-                    return Err(failed(code.map_or_else(
-                        || "it was killed".into(),
-                        |code| format!("exit code {code}"),
-                    )));
-                }
+                Output::Exited { .. } if process.is_stopped() => break CommandFailure::Stopped,
+                Output::Exited { code, .. } => match code {
+                    Some(0) => return Ok(stdout),
+                    Some(code) => break CommandFailure::ExitCode(code),
+                    None => break CommandFailure::Killed,
+                },
             }
-        }
+        };
+
+        Err(ActionError::Command {
+            node: node.name.clone(),
+            command,
+            failure,
+        })
     }
 
     /// Runs one of joinder's scripts in a node; returns its output.
-    pub(super) async fn script(
+    pub(super) async fn run_script(
         &self,
         node: &Node,
         script: &str,
         args: &[&str],
-        limit: Duration,
+        timeout: Duration,
     ) -> Result<String> {
         tokio::select! {
-            said = node.script(script, args, limit) => Ok(said?),
+            output = node.script(script, args, timeout) => Ok(output?),
             () = self.stop.soft.cancelled() => Err(ActionError::Stopped),
         }
     }
 
     /// Copies joinder's and the user's patches for kubeadm to the folder that kubeadm's configuration names.
-    pub(super) async fn patches(&self, nodes: &[Arc<Node>]) -> Result<()> {
+    pub(super) async fn copy_patches(&self, nodes: &[Arc<Node>]) -> Result<()> {
         for node in nodes {
-            node.run_quietly(&["mkdir", "-p", path::PATCHES], ATTACH)
+            node.run_quietly(&["mkdir", "-p", path::PATCHES], QUICK_COMMAND_TIMEOUT)
                 .await?;
             for (name, bytes) in patches().iter().chain(&self.options.patches) {
-                node.write(&format!("{}/{name}", path::PATCHES), 0o644, bytes)
-                    .await?;
+                let file = format!("{}/{name}", path::PATCHES);
+                node.write(&file, 0o644, bytes).await?;
             }
         }
         Ok(())
     }
+}
+
+/// An engine that publishes what it would do as notes, without secrets.
+fn dry_run_engine(engine: Arc<dyn Runtime>, events: Bus) -> Arc<dyn Runtime> {
+    let redactor = Redactor::new([secrets::TOKEN.to_owned(), secrets::certificate_key()]);
+    let sink = Arc::new(move |text: &str| events.note(redactor.apply(text)));
+    Arc::new(Pretend::new(engine, sink))
+}
+
+async fn attach_cluster(engine: &Arc<dyn Runtime>, options: &Options) -> Result<Cluster> {
+    let mut cluster = cluster::attach(engine, &options.name, ATTACH_TIMEOUT).await?;
+    if cluster.is_etcd_alone() {
+        return Err(ActionError::Refused(Refusal::EtcdOnly {
+            cluster: options.name.clone(),
+        }));
+    }
+    cluster.secrets = secrets::kinder_secrets();
+
+    for node in cluster.nodes.clone() {
+        let version = kubeadm_version(&node, options.dry_run).await?;
+        if version != cluster.kubernetes && !version.is_empty() {
+            cluster.skew.insert(node.name.clone(), version);
+        }
+    }
+    Ok(cluster)
+}
+
+/// The version of a node's kubeadm; if kubeadm does not answer, the one in the node's version file.
+async fn kubeadm_version(node: &Node, dry_run: bool) -> Result<String> {
+    if !dry_run
+        && let Ok(output) = node
+            .script("kubeadm version -o short", &[], QUICK_COMMAND_TIMEOUT)
+            .await
+        && !output.trim().is_empty()
+    {
+        return Ok(output.trim().to_owned());
+    }
+
+    let version_file = node.read(path::VERSION).await?;
+    Ok(String::from_utf8_lossy(&version_file).trim().to_owned())
+}
+
+/// What the steps of workflows need to run on a cluster that no workflow has made.
+fn step_context(
+    existing: &Found,
+    cluster: &Arc<Cluster>,
+    options: &Options,
+    engine: Arc<dyn Runtime>,
+    events: &Bus,
+) -> World {
+    let kubeconfig = if options.dry_run {
+        None
+    } else {
+        kubeconfig_on_host(existing)
+    };
+
+    World {
+        topology: topology(existing, cluster),
+        images: Images {
+            kubernetes: Some(cluster.kubernetes.clone()),
+            ..Images::default()
+        },
+        overrides: Overrides::default(),
+        run: existing.run.clone(),
+        seed: random::seed().unwrap_or_default(),
+        lifetime: Lifetime::Kept,
+        removal: Duration::ZERO,
+        logs: None,
+        kubeconfig,
+        env: Vec::new(),
+        load: None,
+        runtime: engine,
+        events: events.clone(),
+        cluster: Some(cluster.clone()),
+        management: None,
+        observer: None,
+        inspects_nodes: false,
+        faults: Faults::default(),
+        kubeadm_overrides: options.kubeadm_overrides.clone(),
+    }
+}
+
+fn topology(existing: &Found, cluster: &Cluster) -> Topology {
+    let nodes = cluster
+        .nodes
+        .iter()
+        .map(|node| NodePlace {
+            name: node.name.clone(),
+            role: node.role,
+            index: node.index,
+            version: None,
+        })
+        .collect();
+
+    Topology {
+        name: existing.name.clone(),
+        nodes,
+        load_balancer: existing.load_balancer.is_some(),
+        discovery: Discovery::Token,
+        ..Topology::default()
+    }
+}
+
+fn kubeconfig_on_host(existing: &Found) -> Option<PathBuf> {
+    let path = existing.nodes.first()?.labels.get(label::KUBECONFIG)?;
+    Some(PathBuf::from(path))
 }

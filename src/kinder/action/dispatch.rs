@@ -12,6 +12,7 @@ use crate::sys::stop::Stop;
 
 /// kinder's actions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: KinderAction
 pub enum Action {
     /// Shows nodes, pods, images and etcd's members.
     ClusterInfo,
@@ -36,30 +37,28 @@ pub enum Action {
 }
 
 /// Runs the action on the cluster that the options name.
-///
-/// # Errors
-/// [`ActionError`](super::ActionError).
+// RENAME: run_action
 pub async fn act(
     action: Action,
-    options: Options,
-    runtime: &Arc<dyn Runtime>,
+    mut options: Options,
+    engine: &Arc<dyn Runtime>,
     events: &Bus,
     stop: &Stop,
 ) -> Result<()> {
-    let mut options = options;
-    // it may be written before `kubeadm init` has run
+    // the configuration may be written before `kubeadm init` has run
     options.kubeadm_overrides.allow_no_ca = action == Action::KubeadmConfig;
-    let mut context = ActionContext::of(options, runtime, events, stop).await?;
+    let mut context = ActionContext::connect(options, engine, events, stop).await?;
+
     match action {
-        Action::ClusterInfo => info::info(&context).await,
-        Action::CopyCerts => certs::to_others(&context).await,
-        Action::KubeadmConfig => config::config(&context).await,
-        Action::KubeadmInit => init::init(&mut context).await,
-        Action::KubeadmJoin => join::join(&mut context).await,
-        Action::KubeadmReset => reset::reset(&context).await,
-        Action::KubeadmUpgrade => upgrade::upgrade(&context).await,
-        Action::LoadBalancer => load_balancer::balance(&context).await,
-        Action::SetupExternalCa => external_ca::setup(&context).await,
-        Action::SmokeTest => smoke::test(&context).await,
+        Action::ClusterInfo => info::show_cluster(&context).await,
+        Action::CopyCerts => certs::copy_to_other_control_planes(&context).await,
+        Action::KubeadmConfig => config::write_configs(&context).await,
+        Action::KubeadmInit => init::init_cluster(&mut context).await,
+        Action::KubeadmJoin => join::join_nodes(&mut context).await,
+        Action::KubeadmReset => reset::reset_nodes(&context).await,
+        Action::KubeadmUpgrade => upgrade::upgrade_nodes(&context).await,
+        Action::LoadBalancer => load_balancer::update_backends(&context).await,
+        Action::SetupExternalCa => external_ca::set_up_external_ca(&context).await,
+        Action::SmokeTest => smoke::run_smoke_test(&context).await,
     }
 }

@@ -4,14 +4,12 @@ use thiserror::Error;
 
 use crate::agent::AgentError;
 use crate::cluster::node::NodeError;
-use crate::cluster::{InventoryError, PodSubnetError};
+use crate::cluster::{Absent, InventoryError, PodSubnetError};
 use crate::step::StepError;
 use crate::sys::wait::WaitError;
 
-/// The result of an action, or of a part of it.
 pub(super) type Result<T, E = ActionError> = std::result::Result<T, E>;
 
-/// A failed action.
 #[derive(Debug, Error)]
 pub enum ActionError {
     /// There is no such cluster, or it cannot be reached.
@@ -20,37 +18,105 @@ pub enum ActionError {
     /// kubeadm failed, or another part of a step.
     #[error(transparent)]
     Step(#[from] StepError),
-    /// A node could not be reached.
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// A node's agent could not be reached.
     #[error(transparent)]
     Agent(#[from] AgentError),
-    /// A wait ended without success.
     #[error(transparent)]
     Wait(#[from] WaitError),
-    /// The configuration has no usable subnet for pods.
     #[error("--config-patch: {0}")]
     PodSubnet(#[from] PodSubnetError),
-    /// This cluster does not support the action.
-    #[error("{0}")]
-    Not(String),
-    /// It was stopped.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    #[error(transparent)]
+    SmokeTest(#[from] SmokeFailure),
     #[error("stopped")]
     Stopped,
-    /// A check or a command in a node failed.
-    #[error("{what}: {saw}")]
-    Saw {
-        /// What is wrong.
-        what: String,
-        /// What was seen.
-        saw: String,
+    #[error("no control plane's API server is ready: {reason}")]
+    NoApiServer { reason: String },
+    #[error(
+        "no control plane's API server is ready: {reason}\nhint: is it initialised? `joinder do kubeadm-init --name {cluster}`"
+    )]
+    NotInitialized { cluster: String, reason: String },
+    #[error("cannot read the member list: {reason}")]
+    MemberList { reason: String },
+    #[error("{node}: {command}: {failure}")]
+    Command {
+        node: String,
+        command: String,
+        failure: CommandFailure,
     },
 }
 
 impl ActionError {
     /// Was the request itself wrong, so that nothing was tried?
+    // RENAME: is_bad_request
     pub fn is_unusable(&self) -> bool {
-        matches!(self, Self::Inventory(_) | Self::PodSubnet(_) | Self::Not(_))
+        matches!(
+            self,
+            Self::Inventory(_) | Self::PodSubnet(_) | Self::Refused(_)
+        )
     }
+}
+
+/// The action cannot be done on this cluster, or with these options.
+#[derive(Debug, Error)]
+pub enum Refusal {
+    #[error("cluster {cluster:?} is etcd alone, without kubeadm")]
+    EtcdOnly { cluster: String },
+    #[error("no node {name:?} in cluster {cluster:?}; its nodes are {}", .nodes.join(", "))]
+    UnknownNode {
+        name: String,
+        cluster: String,
+        nodes: Vec<String>,
+    },
+    #[error("{0}")]
+    AbsentNode(Absent),
+    #[error("{node}, so it cannot get a range of {subnet}; start it first")]
+    AbsentNodeNeedsPodRange { node: Absent, subnet: String },
+    #[error("{node} is created by `kubeadm init` and cannot join")]
+    FirstNodeCannotJoin { node: String },
+    #[error("{path} is not on {node}: kubeadm init has not run there")]
+    MissingCertificate { path: String, node: String },
+    #[error("--upgrade-version is needed; use the version in the nodes' folder /kinder/upgrade")]
+    NoUpgradeVersion,
+    #[error("--upgrade-version {text:?} is no version such as v1.37.2: {cause}")]
+    InvalidUpgradeVersion { text: String, cause: semver::Error },
+    #[error("{node}:{file} says {actual}, and not {expected}")]
+    OtherUpgradeVersion {
+        node: String,
+        file: String,
+        actual: String,
+        expected: String,
+    },
+    #[error(
+        "{node} has no {file}, so it cannot be upgraded to {version}; docs/reference/kinder.md lists the files that an upgrade needs"
+    )]
+    NoUpgradeFiles {
+        node: String,
+        file: String,
+        version: String,
+    },
+}
+
+#[derive(Debug, Error)]
+pub enum CommandFailure {
+    #[error("stopped")]
+    Stopped,
+    #[error("it was killed")]
+    Killed,
+    #[error("exit code {0}")]
+    ExitCode(i32),
+}
+
+#[derive(Debug, Error)]
+pub enum SmokeFailure {
+    #[error("the pod has no address: {output}")]
+    NoAddress { output: String },
+    #[error("the pod does not resolve {name}: {answer}")]
+    NotResolved { name: &'static str, answer: String },
+    #[error("the pod's log does not mention {name}: {log}")]
+    QueryNotLogged { name: &'static str, log: String },
+    #[error("a command in the pod does not print its version: {output}")]
+    NoVersion { output: String },
 }

@@ -6,48 +6,33 @@ use super::{ActionContext, Result, certs};
 use crate::cluster::node::{Node, Role, path};
 use crate::step;
 
-const LIMIT: Duration = Duration::from_secs(30);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// kubeadm writes the node's own address into the kubelet's kubeconfig, as if the node were a control plane (always since 1.35,
 /// before by a feature gate). A worker has no API server at that address.
-const SERVER: &str = r#"name=$(kubectl --kubeconfig "$1" config view -o 'jsonpath={.clusters[0].name}')
+const SET_SERVER_SCRIPT: &str = r#"name=$(kubectl --kubeconfig "$1" config view -o 'jsonpath={.clusters[0].name}')
 kubectl --kubeconfig "$1" config set-cluster "$name" --server="$2" 2>&1"#;
-const KUBELET: &str = "/etc/kubernetes/kubelet.conf";
+
+const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 /// Only the first control plane has one.
-const SUPER_ADMIN: &str = "/etc/kubernetes/super-admin.conf";
+const SUPER_ADMIN_CONF: &str = "/etc/kubernetes/super-admin.conf";
 
 /// Signs what each node needs with kubeadm's own phases, then removes `ca.key` from all nodes.
-pub(super) async fn setup(context: &ActionContext) -> Result<()> {
-    let first = context.cluster.first().clone();
+pub(super) async fn set_up_external_ca(context: &ActionContext) -> Result<()> {
     for node in &context.cluster.nodes {
-        let is_first = node.index == first.index;
-        if !is_first {
-            certs::copy(context, std::slice::from_ref(node)).await?;
+        if !context.is_first(node) {
+            certs::copy_authorities(context, std::slice::from_ref(node)).await?;
         }
         if node.role == Role::Worker {
-            phase(context, node, "kubeconfig kubelet").await?;
-            context
-                .script(
-                    node,
-                    SERVER,
-                    &[KUBELET, &format!("https://{}", context.cluster.endpoint)],
-                    LIMIT,
-                )
-                .await?;
-            continue;
-        }
-        phase(context, node, "certs all").await?;
-        phase(context, node, "kubeconfig all").await?;
-        if !is_first {
-            context
-                .script(node, r#"rm -f "$1""#, &[SUPER_ADMIN], LIMIT)
-                .await?;
+            sign_for_worker(context, node).await?;
+        } else {
+            sign_for_control_plane(context, node).await?;
         }
     }
+
     let key = format!("{}/ca.key", path::PKI);
     for node in &context.cluster.nodes {
-        context
-            .script(node, r#"rm -f "$1""#, &[&key], LIMIT)
-            .await?;
+        remove_file(context, node, &key).await?;
     }
     context.note(format!(
         "all certificates are signed, and {key} is removed from all nodes"
@@ -55,16 +40,47 @@ pub(super) async fn setup(context: &ActionContext) -> Result<()> {
     Ok(())
 }
 
-async fn phase(context: &ActionContext, node: &Node, phase: &str) -> Result<()> {
-    let documents = step::init_documents(&context.world, &context.cluster, node, &context.stop)?;
+async fn sign_for_worker(context: &ActionContext, node: &Node) -> Result<()> {
+    run_init_phase(context, node, "kubeconfig kubelet").await?;
+
+    let server = format!("https://{}", context.cluster.endpoint);
+    context
+        .run_script(
+            node,
+            SET_SERVER_SCRIPT,
+            &[KUBELET_CONF, &server],
+            SCRIPT_TIMEOUT,
+        )
+        .await?;
+    Ok(())
+}
+
+async fn sign_for_control_plane(context: &ActionContext, node: &Node) -> Result<()> {
+    run_init_phase(context, node, "certs all").await?;
+    run_init_phase(context, node, "kubeconfig all").await?;
+    if !context.is_first(node) {
+        remove_file(context, node, SUPER_ADMIN_CONF).await?;
+    }
+    Ok(())
+}
+
+async fn run_init_phase(context: &ActionContext, node: &Node, phase: &str) -> Result<()> {
+    let ActionContext {
+        world,
+        cluster,
+        stop,
+        ..
+    } = context;
+
+    let config = step::init_documents(world, cluster, node, stop)?;
     let command = format!("init phase {phase}");
-    Ok(step::kubeadm(
-        &context.world,
-        &context.cluster,
-        node,
-        &command,
-        (Some(&documents), &[]),
-        &context.stop,
-    )
-    .await?)
+    step::kubeadm(world, cluster, node, &command, (Some(&config), &[]), stop).await?;
+    Ok(())
+}
+
+async fn remove_file(context: &ActionContext, node: &Node, path: &str) -> Result<()> {
+    context
+        .run_script(node, r#"rm -f "$1""#, &[path], SCRIPT_TIMEOUT)
+        .await?;
+    Ok(())
 }

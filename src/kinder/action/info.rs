@@ -4,52 +4,48 @@ use super::{ActionContext, ActionError, Result};
 use crate::event::Member;
 use crate::step;
 
-const IMAGES: &str = r#"jsonpath={range .items[*]}{.metadata.name}{"\t"}{range .spec.containers[*]}{.image}{" "}{end}{"\n"}{end}"#;
+const POD_IMAGES_FORMAT: &str = r#"jsonpath={range .items[*]}{.metadata.name}{"\t"}{range .spec.containers[*]}{.image}{" "}{end}{"\n"}{end}"#;
 
 /// Shows the cluster as a ready API server reports it, and the member list of that node's etcd.
-pub(super) async fn info(context: &ActionContext) -> Result<()> {
-    let node = context.serving().await?;
-    context
-        .kubectl(&node, &["get", "nodes", "-o", "wide"])
-        .await?;
-    context
-        .kubectl(&node, &["get", "pods", "-A", "-o", "wide"])
-        .await?;
-    context
-        .kubectl(&node, &["get", "pods", "-A", "-o", IMAGES])
-        .await?;
+pub(super) async fn show_cluster(context: &ActionContext) -> Result<()> {
+    let node = context.node_with_ready_api_server().await?;
+    let queries: [&[&str]; 3] = [
+        &["get", "nodes", "-o", "wide"],
+        &["get", "pods", "-A", "-o", "wide"],
+        &["get", "pods", "-A", "-o", POD_IMAGES_FORMAT],
+    ];
+    for args in queries {
+        context.run_kubectl(&node, args).await?;
+    }
+
     if let Some(url) = &context.cluster.external_etcd {
-        context.say(&node.name, &format!("using external etcd at {url}"));
+        context.print(&node, &format!("using external etcd at {url}"));
         return Ok(());
     }
+
     context.note(format!("etcd members, as seen by {}", node.name));
-    let members = step::members(&node).await.map_err(|saw| ActionError::Saw {
-        what: "cannot read the member list".into(),
-        saw,
-    })?;
-    for line in table(&members) {
-        context.say(&node.name, &line);
+    let members = step::members(&node)
+        .await
+        .map_err(|reason| ActionError::MemberList { reason })?;
+    for member in &members {
+        context.print(&node, &describe_member(member));
     }
     Ok(())
 }
 
-/// As `etcdctl member list` prints them, with `learner` or `voter` in place of a boolean.
-fn table(members: &[Member]) -> Vec<String> {
-    let line = |member: &Member| {
-        let state = if member.started() {
-            "started"
-        } else {
-            "unstarted"
-        };
-        let part = if member.learner { "learner" } else { "voter" };
-        format!(
-            "{}, {state}, {}, {}, {part}",
-            member.id,
-            member.name,
-            member.peer_urls.join(" ")
-        )
+/// As `etcdctl member list` prints it, with `learner` or `voter` in place of a boolean.
+fn describe_member(member: &Member) -> String {
+    let state = if member.started() {
+        "started"
+    } else {
+        "unstarted"
     };
-    members.iter().map(line).collect()
+    let role = if member.learner { "learner" } else { "voter" };
+    let peer_urls = member.peer_urls.join(" ");
+    format!(
+        "{}, {state}, {}, {peer_urls}, {role}",
+        member.id, member.name
+    )
 }
 
 #[cfg(test)]
@@ -58,7 +54,7 @@ mod tests {
     use crate::event::MemberId;
 
     #[test]
-    fn a_member_is_told_with_its_state_and_its_part() {
+    fn a_member_is_shown_with_its_state_and_its_role() {
         let voter = Member {
             id: MemberId(1),
             name: "a".into(),
@@ -71,7 +67,9 @@ mod tests {
             peer_urls: Vec::new(),
             learner: true,
         };
-        let lines = table(&[voter, learner]);
+
+        let lines = [describe_member(&voter), describe_member(&learner)];
+
         assert!(
             lines[0].ends_with(", started, a, https://10.0.0.1:2380, voter"),
             "{lines:?}"

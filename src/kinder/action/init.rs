@@ -3,46 +3,55 @@
 use std::time::Duration;
 
 use super::{ActionContext, Result, pod_subnet};
-use crate::cluster::node::path;
+use crate::cluster::node::{Node, path};
 use crate::step::{Init, RunStep, StepError, TaskContext};
 use crate::sys::wait::{Attempt, Patience, WaitError, wait};
 
-const LIMIT: Duration = Duration::from_secs(30);
+const UNTAINT_TIMEOUT: Duration = Duration::from_secs(30);
 
 const CLUSTER_INFO: &str = "/api/v1/namespaces/kube-public/configmaps/cluster-info";
 /// The start of a signature's key in that `ConfigMap`.
 const SIGNATURE_KEY: &str = "jws-kubeconfig-";
 const SIGNATURE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// A cluster without a worker runs pods on control planes.
-const UNTAINT: &str = r#"kubectl --kubeconfig "$1" get node "$2" -o 'jsonpath={.spec.taints[*].key}' | grep -q "$3" || exit 0
+const UNTAINT_SCRIPT: &str = r#"kubectl --kubeconfig "$1" get node "$2" -o 'jsonpath={.spec.taints[*].key}' | grep -q "$3" || exit 0
 kubectl --kubeconfig "$1" taint nodes "$2" "$3-" 2>&1"#;
-const TAINT: &str = "node-role.kubernetes.io/control-plane";
+const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane";
 
 /// Runs `kubeadm init`, writes the kubeconfig to the host, and waits until the node is ready.
-pub(super) async fn init(context: &mut ActionContext) -> Result<()> {
+pub(super) async fn init_cluster(context: &mut ActionContext) -> Result<()> {
     let first = context.cluster.first().clone();
-    pod_subnet::apply(context).await?;
-    context.patches(std::slice::from_ref(&first)).await?;
+    pod_subnet::assign_pod_ranges(context).await?;
+    context.copy_patches(std::slice::from_ref(&first)).await?;
+
     let stop = context.stop.clone();
     Init {}
         .run_alone(&mut context.world, &TaskContext::without_task(&stop))
         .await?;
-    if context.workers().next().is_none() {
-        let name = context
-            .cluster
-            .node_object_name(&first)
-            .await
-            .map_err(StepError::Failed)?;
-        context
-            .script(&first, UNTAINT, &[path::ADMIN_CONF, &name, TAINT], LIMIT)
-            .await?;
+    // a cluster without a worker runs pods on control planes
+    if !context.has_workers() {
+        remove_taint(context, &first).await?;
     }
     if let Some(file) = &context.world.kubeconfig {
         context.note(format!("wrote the kubeconfig to {}", file.display()));
     }
-    context.settled(&first).await?;
+
+    context.wait_until_ready(&first).await?;
     wait_for_signed_token(context).await
+}
+
+async fn remove_taint(context: &ActionContext, node: &Node) -> Result<()> {
+    let name = context
+        .cluster
+        .node_object_name(node)
+        .await
+        .map_err(StepError::Failed)?;
+
+    let args = [path::ADMIN_CONF, &name, CONTROL_PLANE_TAINT];
+    context
+        .run_script(node, UNTAINT_SCRIPT, &args, UNTAINT_TIMEOUT)
+        .await?;
+    Ok(())
 }
 
 /// With kinder, a node is only Ready when the controller manager has started the pods of its CNI. Workflows rely on the controllers
@@ -52,13 +61,13 @@ async fn wait_for_signed_token(context: &ActionContext) -> Result<()> {
         return Ok(());
     }
 
-    let patience = Patience {
+    let wait_options = Patience {
         limit: context.options.wait.min(SIGNATURE_TIMEOUT),
-        ..context.patience()
+        ..context.wait_options()
     };
     let signed = wait(
         "a token's signature in the ConfigMap cluster-info",
-        &patience,
+        &wait_options,
         || async {
             match context.cluster.ask_api(CLUSTER_INFO).await {
                 Ok(body) if body.contains(SIGNATURE_KEY) => Attempt::Done(()),

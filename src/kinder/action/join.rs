@@ -3,114 +3,115 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{ActionContext, ActionError, Result, certs, secrets};
+use super::{ActionContext, ActionError, Refusal, Result, certs, secrets};
 use crate::cluster::node::{Node, Role, path};
 use crate::kubeadm::overrides::{CopyCerts, DiscoveryMode};
 use crate::step::{Join, Order, RunStep, TaskContext};
 use crate::workflow::{Pick, Selector};
 
-/// Timeout: kubeadm sends only a few requests to its API server.
-const LIMIT: Duration = Duration::from_mins(1);
+/// kubeadm sends only a few requests to its API server.
+const SCRIPT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// A token expires after a day, and a cluster that was created otherwise has another one.
-const ENSURE_TOKEN: &str = r#"kubectl --kubeconfig "$1" -n kube-system get secret "bootstrap-token-${2%%.*}" >/dev/null 2>&1 ||
+const ENSURE_TOKEN_SCRIPT: &str = r#"kubectl --kubeconfig "$1" -n kube-system get secret "bootstrap-token-${2%%.*}" >/dev/null 2>&1 ||
 kubeadm --kubeconfig "$1" token create "$2" --ttl 24h 2>&1"#;
 /// Uploaded certificates expire after two hours. Only kubeadm's configuration shows which key they were encrypted with.
-const ENSURE_CERTS: &str = r#"grep -qs "certificateKey: .*$2" "$3" && kubectl --kubeconfig "$1" -n kube-system get secret kubeadm-certs >/dev/null 2>&1 ||
+const ENSURE_CERTS_SCRIPT: &str = r#"grep -qs "certificateKey: .*$2" "$3" && kubectl --kubeconfig "$1" -n kube-system get secret kubeadm-certs >/dev/null 2>&1 ||
 kubeadm init phase upload-certs --kubeconfig "$1" --upload-certs --certificate-key "$2" 2>&1"#;
 
 /// Joins all nodes except the first, or only the one that was named. In kinder's order, each is ready before the next begins.
-pub(super) async fn join(context: &mut ActionContext) -> Result<()> {
-    let first = context.cluster.first().clone();
-    let nodes: Vec<Arc<Node>> = context
-        .meant()?
-        .into_iter()
-        .filter(|node| node.index != first.index)
-        .collect();
+pub(super) async fn join_nodes(context: &mut ActionContext) -> Result<()> {
+    let mut nodes = context.selected_nodes()?;
+    nodes.retain(|node| !context.is_first(node));
     if nodes.is_empty() {
-        if let Some(name) = &context.options.only_node {
-            return Err(ActionError::Not(format!(
-                "{name} is created by `kubeadm init` and cannot join"
-            )));
+        if let Some(node) = context.options.only_node.clone() {
+            return Err(ActionError::Refused(Refusal::FirstNodeCannotJoin { node }));
         }
         context.note("there is only one node; nothing to join");
         return Ok(());
     }
-    let control_planes: Vec<Arc<Node>> = nodes
-        .iter()
-        .filter(|node| node.role == Role::ControlPlane)
-        .cloned()
-        .collect();
-    context.patches(&nodes).await?;
-    let kubeadm_overrides = &context.options.kubeadm_overrides;
-    if matches!(
-        kubeadm_overrides.discovery,
-        None | Some(DiscoveryMode::Token | DiscoveryMode::File | DiscoveryMode::FileWithToken)
-    ) {
+
+    context.copy_patches(&nodes).await?;
+    if joins_with_token(context) {
         ensure_token(context).await?;
     }
-    match kubeadm_overrides.copy_certs {
-        _ if control_planes.is_empty() => {}
-        CopyCerts::Auto => ensure_certs(context).await?,
-        CopyCerts::Manual => certs::copy(context, &control_planes).await?,
-        CopyCerts::None => {}
-    }
-    if context.options.order == Order::Staged {
-        // the next join starts when samples show the promotion of the learner before it
-        let cluster = context.cluster.clone();
-        context.world.watch(&cluster);
-    }
-    let turns: Vec<&[Arc<Node>]> = match context.options.order {
-        Order::Serial => nodes.chunks(1).collect(),
-        Order::Parallel | Order::Staged => vec![&nodes],
-    };
-    for turn in turns {
-        let names = turn
-            .iter()
-            .map(|node| Pick::Name(node.name.clone()))
-            .collect();
-        let join = Join {
-            nodes: Some(Selector(names)),
-            order: context.options.order,
-            ..Join::default()
-        };
-        join.run(&context.world, &TaskContext::without_task(&context.stop))
-            .await?;
-        for node in turn {
-            context.settled(node).await?;
+    provide_certificates(context, &nodes).await?;
+
+    match context.options.order {
+        Order::Serial => {
+            for node in &nodes {
+                join_and_wait(context, std::slice::from_ref(node)).await?;
+            }
+            Ok(())
         }
+        Order::Parallel => join_and_wait(context, &nodes).await,
+        Order::Staged => {
+            // the next join starts when samples show the promotion of the learner before it
+            let cluster = context.cluster.clone();
+            context.world.watch(&cluster);
+            join_and_wait(context, &nodes).await
+        }
+    }
+}
+
+async fn join_and_wait(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<()> {
+    let names = nodes
+        .iter()
+        .map(|node| Pick::Name(node.name.clone()))
+        .collect();
+    let join = Join {
+        nodes: Some(Selector(names)),
+        order: context.options.order,
+        ..Join::default()
+    };
+    join.run(&context.world, &TaskContext::without_task(&context.stop))
+        .await?;
+
+    for node in nodes {
+        context.wait_until_ready(node).await?;
     }
     Ok(())
 }
 
-/// Makes sure that nodes can join with the token.
-async fn ensure_token(context: &ActionContext) -> Result<()> {
-    let node = context.serving().await?;
-    context
-        .script(
-            &node,
-            ENSURE_TOKEN,
-            &[path::ADMIN_CONF, secrets::TOKEN],
-            LIMIT,
-        )
-        .await
-        .map(drop)
+fn joins_with_token(context: &ActionContext) -> bool {
+    matches!(
+        context.options.kubeadm_overrides.discovery,
+        None | Some(DiscoveryMode::Token | DiscoveryMode::File | DiscoveryMode::FileWithToken)
+    )
 }
 
-/// Makes sure that control planes can download the certificates.
-async fn ensure_certs(context: &ActionContext) -> Result<()> {
-    let node = context.serving().await?;
+/// Gets the certificate authorities to the joining control planes, as `--copy-certs` says.
+async fn provide_certificates(context: &ActionContext, nodes: &[Arc<Node>]) -> Result<()> {
+    let mut control_planes = nodes.to_vec();
+    control_planes.retain(|node| node.role == Role::ControlPlane);
+    if control_planes.is_empty() {
+        return Ok(());
+    }
+
+    match context.options.kubeadm_overrides.copy_certs {
+        CopyCerts::Auto => ensure_uploaded_certificates(context).await,
+        CopyCerts::Manual => certs::copy_authorities(context, &control_planes).await,
+        CopyCerts::None => Ok(()),
+    }
+}
+
+async fn ensure_token(context: &ActionContext) -> Result<()> {
+    let node = context.node_with_ready_api_server().await?;
+
+    let args = [path::ADMIN_CONF, secrets::TOKEN];
     context
-        .script(
-            &node,
-            ENSURE_CERTS,
-            &[
-                path::ADMIN_CONF,
-                &secrets::certificate_key(),
-                path::KUBEADM_CONFIG,
-            ],
-            LIMIT,
-        )
-        .await
-        .map(drop)
+        .run_script(&node, ENSURE_TOKEN_SCRIPT, &args, SCRIPT_TIMEOUT)
+        .await?;
+    Ok(())
+}
+
+async fn ensure_uploaded_certificates(context: &ActionContext) -> Result<()> {
+    let node = context.node_with_ready_api_server().await?;
+
+    let key = secrets::certificate_key();
+    let args = [path::ADMIN_CONF, &key, path::KUBEADM_CONFIG];
+    context
+        .run_script(&node, ENSURE_CERTS_SCRIPT, &args, SCRIPT_TIMEOUT)
+        .await?;
+    Ok(())
 }

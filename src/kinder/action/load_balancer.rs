@@ -3,19 +3,14 @@
 use super::{ActionContext, Result};
 
 /// Uses the control planes that have an API server.
-pub(super) async fn balance(context: &ActionContext) -> Result<()> {
-    match context.cluster.balance().await? {
-        None => context.note(format!(
-            "cluster {:?} has no load balancer",
-            context.cluster.name
-        )),
-        Some(names) if names.is_empty() => {
-            context.note("no control plane has an API server: the load balancer has no backends")
+pub(super) async fn update_backends(context: &ActionContext) -> Result<()> {
+    let message = match context.cluster.balance().await? {
+        None => format!("cluster {:?} has no load balancer", context.cluster.name),
+        Some(backends) if backends.is_empty() => {
+            "no control plane has an API server: the load balancer has no backends".to_owned()
         }
-        Some(names) => context.note(format!(
-            "the load balancer forwards to {}",
-            names.join(", ")
-        )),
-    }
+        Some(backends) => format!("the load balancer forwards to {}", backends.join(", ")),
+    };
+    context.note(message);
     Ok(())
 }

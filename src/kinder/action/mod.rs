@@ -19,7 +19,7 @@ mod upgrade;
 
 pub use context::Options;
 pub use dispatch::{Action, act};
-pub use error::ActionError;
+pub use error::{ActionError, CommandFailure, Refusal, SmokeFailure};
 
 use context::ActionContext;
 use error::Result;

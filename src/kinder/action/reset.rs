@@ -4,10 +4,10 @@ use super::{ActionContext, Result};
 use crate::step::{Reset, RunStep, TaskContext};
 use crate::workflow::{Pick, Selector};
 
-/// Runs `kubeadm reset`, and removes the node from the cluster.
-pub(super) async fn reset(context: &ActionContext) -> Result<()> {
+/// Runs `kubeadm reset`, and removes each node from the cluster.
+pub(super) async fn reset_nodes(context: &ActionContext) -> Result<()> {
     let names = context
-        .meant()?
+        .selected_nodes()?
         .iter()
         .map(|node| Pick::Name(node.name.clone()))
         .collect();
@@ -15,7 +15,9 @@ pub(super) async fn reset(context: &ActionContext) -> Result<()> {
         nodes: Selector(names),
         allow_empty: false,
     };
-    Ok(reset
+
+    reset
         .run(&context.world, &TaskContext::without_task(&context.stop))
-        .await?)
+        .await?;
+    Ok(())
 }

@@ -11,8 +11,7 @@ pub(super) fn certificate_key() -> String {
     "0123456789".repeat(6) + "0123"
 }
 
-/// Token and key.
-pub(super) fn secrets() -> Secrets {
+pub(super) fn kinder_secrets() -> Secrets {
     Secrets {
         token: TOKEN.to_owned(),
         certificate_key: certificate_key(),

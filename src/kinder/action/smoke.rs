@@ -3,148 +3,192 @@
 
 use std::time::Duration;
 
-use super::{ActionContext, ActionError, Result};
+use super::{ActionContext, Result, SmokeFailure};
 use crate::cluster::deployment::{APPLY, REMOVE};
 use crate::cluster::node::{Node, path};
 use crate::sys::wait::{Attempt, Patience, wait};
 
-const LIMIT: Duration = Duration::from_secs(30);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// kube-proxy applies the rules of a new Service within seconds.
-const REACHED: Duration = Duration::from_secs(30);
-/// Default timeout, the same as kinder's.
-const ROLLOUT: Duration = Duration::from_mins(5);
-const NAME: &str = "smoke-test";
+const SERVICE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The same as kinder's.
+const DEFAULT_ROLLOUT_TIMEOUT: Duration = Duration::from_mins(5);
+/// Of the Deployment and its Service.
+const APP_NAME: &str = "smoke-test";
 
-const PORT: &str =
+const NODE_PORT_SCRIPT: &str =
     r#"kubectl --kubeconfig "$1" get service "$2" -o 'jsonpath={.spec.ports[0].nodePort}'"#;
-const POD: &str = r#"kubectl --kubeconfig "$1" get pods -l "app=$2" -o 'jsonpath={.items[0].metadata.name} {.items[0].status.podIP}'"#;
+const POD_NAME_AND_ADDRESS_SCRIPT: &str = r#"kubectl --kubeconfig "$1" get pods -l "app=$2" -o 'jsonpath={.items[0].metadata.name} {.items[0].status.podIP}'"#;
 /// Sends a DNS query for the Service `kubernetes`, and prints the response code and the number of answers.
 /// Only bash has `/dev/udp`. `dd` sends it as one packet; bash would split it at the byte that is a line feed.
-const LOOK_UP: &str = r#"exec 3<>"/dev/udp/$1/5353"
+const DNS_QUERY_SCRIPT: &str = r#"exec 3<>"/dev/udp/$1/5353"
 printf '\x12\x34\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x0akubernetes\x07default\x03svc\x07cluster\x05local\x00\x00\x01\x00\x01' | dd obs=512 status=none >&3
 answer=$(timeout 5 dd bs=512 count=1 <&3 2>/dev/null | od -An -v -tx1 | tr -d ' \n')
 echo "code ${answer:7:1} records $((16#0${answer:12:4}))""#;
-const ASKED_FOR: &str = "kubernetes.default.svc.cluster.local.";
+const QUERIED_NAME: &str = "kubernetes.default.svc.cluster.local.";
 
 /// Creates pod and Service, tests them, and removes them, also after a failure.
-pub(super) async fn test(context: &ActionContext) -> Result<()> {
-    let node = context.serving().await?;
-    context
-        .script(&node, REMOVE, &[path::ADMIN_CONF, NAME], LIMIT)
-        .await?;
-    let tried = tried(context, &node).await;
-    let removed = node.script(REMOVE, &[path::ADMIN_CONF, NAME], LIMIT).await;
-    tried?;
-    removed?;
-    context.say(&node.name, "Smoke test passed!");
+pub(super) async fn run_smoke_test(context: &ActionContext) -> Result<()> {
+    let node = context.node_with_ready_api_server().await?;
+    let test = SmokeTest {
+        context,
+        node: &node,
+    };
+    test.run_app_script(REMOVE).await?;
+
+    let test_result = test.deploy_and_check().await;
+    // not through the context, so that it also runs after a signal
+    let removal_result = node
+        .script(REMOVE, &[path::ADMIN_CONF, APP_NAME], SCRIPT_TIMEOUT)
+        .await;
+    test_result?;
+    removal_result?;
+
+    context.print(&node, "Smoke test passed!");
     Ok(())
 }
 
-async fn tried(context: &ActionContext, node: &Node) -> Result<()> {
-    let limit = if context.options.wait.is_zero() {
-        ROLLOUT
-    } else {
-        context.options.wait
-    };
-    let within = format!("--timeout={}s", limit.as_secs());
-    // the pod forwards queries to the cluster's DNS, which starts only when the first node is Ready
-    context
-        .kubectl(
-            node,
-            &[
-                "rollout",
-                "status",
-                &within,
-                "--namespace=kube-system",
-                "deployment/coredns",
-            ],
-        )
-        .await?;
-    context.note(format!("{}: a pod and a service {NAME}", node.name));
-    context
-        .script(node, APPLY, &[path::ADMIN_CONF, NAME], LIMIT)
-        .await?;
-    context
-        .kubectl(
-            node,
-            &["rollout", "status", &within, "deployment/smoke-test"],
-        )
-        .await?;
-    if context.options.dry_run {
-        context.note("then: request the service on each node, send the pod a DNS query, read its log, run a command in it");
-        return Ok(());
+struct SmokeTest<'a> {
+    context: &'a ActionContext,
+    /// Where kubectl runs.
+    node: &'a Node,
+}
+
+impl SmokeTest<'_> {
+    async fn deploy_and_check(&self) -> Result<()> {
+        self.deploy().await?;
+        if self.context.options.dry_run {
+            self.context.note(
+                "then: request the service on each node, send the pod a DNS query, read its log, run a command in it",
+            );
+            return Ok(());
+        }
+
+        let port = self.run_app_script(NODE_PORT_SCRIPT).await?;
+        for node in &self.context.cluster.nodes {
+            self.check_service_on(node, port.trim()).await?;
+        }
+
+        let output = self.run_app_script(POD_NAME_AND_ADDRESS_SCRIPT).await?;
+        let Some((pod, address)) = output.trim().split_once(' ') else {
+            return Err(SmokeFailure::NoAddress { output }.into());
+        };
+        self.check_dns(address).await?;
+        self.check_log(pod).await?;
+        self.check_exec(pod).await
     }
-    let port = context
-        .script(node, PORT, &[path::ADMIN_CONF, NAME], LIMIT)
+
+    async fn deploy(&self) -> Result<()> {
+        let timeout = match self.context.options.wait {
+            Duration::ZERO => DEFAULT_ROLLOUT_TIMEOUT,
+            wait => wait,
+        };
+        let timeout_flag = format!("--timeout={}s", timeout.as_secs());
+
+        // the pod forwards queries to the cluster's DNS, which starts only when the first node is Ready
+        self.run_kubectl(&[
+            "rollout",
+            "status",
+            &timeout_flag,
+            "--namespace=kube-system",
+            "deployment/coredns",
+        ])
         .await?;
-    let patience = Patience {
-        limit: REACHED,
-        ..context.patience()
-    };
-    for from in &context.cluster.nodes {
-        let url = format!("http://{}:{}/health", from.address, port.trim());
-        wait(format!("{} serves {url}", from.name), &patience, || async {
-            match from
-                .run_quietly(&["curl", "-fsS", "--max-time", "5", &url], LIMIT)
-                .await
-            {
+
+        self.context.note(format!(
+            "{}: a pod and a service {APP_NAME}",
+            self.node.name
+        ));
+        self.run_app_script(APPLY).await?;
+        self.run_kubectl(&["rollout", "status", &timeout_flag, "deployment/smoke-test"])
+            .await?;
+        Ok(())
+    }
+
+    async fn check_service_on(&self, node: &Node, port: &str) -> Result<()> {
+        let url = format!("http://{}:{port}/health", node.address);
+        let curl = ["curl", "-fsS", "--max-time", "5", &url];
+        let wait_options = Patience {
+            limit: SERVICE_TIMEOUT,
+            ..self.context.wait_options()
+        };
+
+        let subject = format!("{} serves {url}", node.name);
+        wait(subject, &wait_options, || async {
+            match node.run_quietly(&curl, SCRIPT_TIMEOUT).await {
                 Ok(body) if body.trim() == "OK" => Attempt::Done(()),
                 Ok(body) => Attempt::NotYet(format!("it answered {body:?}")),
-                Err(e) => Attempt::NotYet(e.to_string()),
+                Err(error) => Attempt::NotYet(error.to_string()),
             }
         })
         .await?;
-        context.say(&from.name, &format!("{url}: OK"));
+
+        self.context.print(node, &format!("{url}: OK"));
+        Ok(())
     }
-    let pod = context
-        .script(node, POD, &[path::ADMIN_CONF, NAME], LIMIT)
-        .await?;
-    let Some((pod, address)) = pod.trim().split_once(' ') else {
-        return Err(ActionError::Saw {
-            what: "the pod has no address".into(),
-            saw: pod,
-        });
-    };
-    // the pod forwards the query to the cluster's DNS
-    let answer = context
-        .script(
-            node,
-            r#"bash -c "$1" joinder "$2""#,
-            &[LOOK_UP, address],
-            LIMIT,
-        )
-        .await?;
-    if !resolved(answer.trim()) {
-        return Err(ActionError::Saw {
-            what: format!("the pod does not resolve {ASKED_FOR}"),
-            saw: answer.trim().to_owned(),
-        });
+
+    async fn check_dns(&self, pod_address: &str) -> Result<()> {
+        let in_bash = r#"bash -c "$1" joinder "$2""#;
+        let args = [DNS_QUERY_SCRIPT, pod_address];
+        let output = self
+            .context
+            .run_script(self.node, in_bash, &args, SCRIPT_TIMEOUT)
+            .await?;
+
+        let answer = output.trim().to_owned();
+        if !has_dns_records(&answer) {
+            return Err(SmokeFailure::NotResolved {
+                name: QUERIED_NAME,
+                answer,
+            }
+            .into());
+        }
+        self.context
+            .print(self.node, &format!("the pod resolves {QUERIED_NAME}"));
+        Ok(())
     }
-    context.say(&node.name, &format!("the pod resolves {ASKED_FOR}"));
-    let logs = context.kubectl(node, &["logs", pod]).await?;
-    if !logs.contains(ASKED_FOR) {
-        return Err(ActionError::Saw {
-            what: format!("the pod's log does not mention {ASKED_FOR}"),
-            saw: logs,
-        });
+
+    async fn check_log(&self, pod: &str) -> Result<()> {
+        let log = self.run_kubectl(&["logs", pod]).await?;
+        if !log.contains(QUERIED_NAME) {
+            return Err(SmokeFailure::QueryNotLogged {
+                name: QUERIED_NAME,
+                log,
+            }
+            .into());
+        }
+        Ok(())
     }
-    let version = context
-        .kubectl(node, &["exec", pod, "--", "/coredns", "-version"])
-        .await?;
-    if !version.contains("CoreDNS") {
-        return Err(ActionError::Saw {
-            what: "a command in the pod does not print its version".into(),
-            saw: version,
-        });
+
+    async fn check_exec(&self, pod: &str) -> Result<()> {
+        let output = self
+            .run_kubectl(&["exec", pod, "--", "/coredns", "-version"])
+            .await?;
+        if !output.contains("CoreDNS") {
+            return Err(SmokeFailure::NoVersion { output }.into());
+        }
+        Ok(())
     }
-    Ok(())
+
+    async fn run_kubectl(&self, args: &[&str]) -> Result<String> {
+        self.context.run_kubectl(self.node, args).await
+    }
+
+    /// Runs a script that takes a kubeconfig and the name of the app.
+    async fn run_app_script(&self, script: &str) -> Result<String> {
+        let args = [path::ADMIN_CONF, APP_NAME];
+        self.context
+            .run_script(self.node, script, &args, SCRIPT_TIMEOUT)
+            .await
+    }
 }
 
-fn resolved(answer: &str) -> bool {
-    answer
-        .strip_prefix("code 0 records ")
-        .and_then(|n| n.parse::<u32>().ok())
-        .is_some_and(|n| n > 0)
+/// `answer` is what [`DNS_QUERY_SCRIPT`] prints.
+fn has_dns_records(answer: &str) -> bool {
+    let Some(count) = answer.strip_prefix("code 0 records ") else {
+        return false;
+    };
+    count.parse::<u32>().is_ok_and(|count| count > 0)
 }
 
 #[cfg(test)]
@@ -153,13 +197,13 @@ mod tests {
 
     #[test]
     fn an_answer_without_a_record_is_none() {
-        for (answer, good) in [
+        for (answer, expected) in [
             ("code 0 records 1", true),
             ("code 0 records 0", false),
             ("code 3 records 0", false),
             ("code  records 0", false),
         ] {
-            assert_eq!(resolved(answer), good, "{answer}");
+            assert_eq!(has_dns_records(answer), expected, "{answer}");
         }
     }
 }

@@ -3,17 +3,21 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::duration;
+use thiserror::Error;
+
+use super::duration::{DurationError, parse_nanoseconds};
+use super::tree::scalar_text;
 use crate::workflow::expand::Raw;
-use crate::workflow::file::{
-    Entry, Node, Place, Plain, Problem, Style, Value, plain, suggestion, yaml11_text,
-};
+use crate::workflow::file::{Entry, Node, Place, Plain, Problem, Style, Value, plain, suggestion};
 
-/// The timeout of a task that sets none.
-const TASK_LIMIT: Duration = Duration::from_mins(5);
+const DEFAULT_TASK_TIMEOUT: Duration = Duration::from_mins(5);
+const TIMEOUT_HELP: &str =
+    "write it with its unit, as in 30s, 5m or 1h30m; a number alone is nanoseconds";
+/// An error message quotes no more of a text, because a file that is not YAML is one long text.
+const MAX_QUOTED_CHARS: usize = 60;
 
-const TOP: [&str; 5] = ["version", "summary", "vars", "env", "tasks"];
-const TASK: [&str; 9] = [
+const FILE_KEYS: [&str; 5] = ["version", "summary", "vars", "env", "tasks"];
+const TASK_KEYS: [&str; 9] = [
     "name",
     "description",
     "dir",
@@ -24,19 +28,20 @@ const TASK: [&str; 9] = [
     "ignoreError",
     "timeout",
 ];
+const KEYS_REFUSED_WITH_IMPORT: [&str; 6] =
+    ["dir", "cmd", "args", "force", "timeout", "ignoreError"];
 
-/// One file.
-pub(super) struct File {
+pub(super) struct KinderFile {
     pub(super) summary: String,
     pub(super) vars: BTreeMap<String, Raw>,
     pub(super) env: BTreeMap<String, Raw>,
-    pub(super) tasks: Vec<Task>,
+    pub(super) tasks: Vec<KinderTask>,
     pub(super) warnings: Vec<String>,
 }
 
 /// One task as it is written. A missing key is an empty text without a place.
 #[derive(Clone, Debug)]
-pub(super) struct Task {
+pub(super) struct KinderTask {
     pub(super) place: Place,
     pub(super) name: Raw,
     pub(super) description: String,
@@ -46,141 +51,192 @@ pub(super) struct Task {
     pub(super) import: Raw,
     pub(super) force: bool,
     pub(super) ignore_error: bool,
-    pub(super) limit: Duration,
+    pub(super) timeout: Duration,
 }
 
-/// The value of the key `version`, in upper or lower case.
-pub(super) fn version(root: &Node) -> Option<&Node> {
-    match &root.value {
-        Value::Map(entries) => entries
-            .iter()
-            .find(|entry| entry.key.eq_ignore_ascii_case("version"))
-            .map(|entry| &entry.node),
-        _ => None,
+impl KinderTask {
+    pub(super) fn is_import(&self) -> bool {
+        !self.import.text.is_empty()
     }
 }
 
-/// Decodes a file's tree; errors go to `problems`.
-pub(super) fn file(root: &Node, problems: &mut Vec<Problem>) -> File {
-    let mut read = Reader { problems };
-    let entries = read.map(root, &TOP);
-    let get = |key: &str| entries.get(key).map(|entry| &entry.node);
-    read.version(root, get("version"));
-    let before = read.problems.len();
-    let tasks = read.list(get("tasks"));
-    if tasks.is_empty() && read.problems.len() == before {
-        let place = get("tasks").map_or(root.place, |node| node.place);
-        read.problems.push(Problem::at(
-            place,
-            "the workflow has no tasks; add at least one",
-        ));
-    }
-    let tasks = tasks.iter().filter_map(|task| read.task(task)).collect();
-    File {
-        summary: read.text(get("summary")).text,
-        vars: read.texts(get("vars")),
-        env: read.texts(get("env")),
+/// What is wrong goes to `problems`, and is replaced by a default.
+pub(super) fn decode_file(root: &Node, problems: &mut Vec<Problem>) -> KinderFile {
+    let mut decoder = Decoder { problems };
+    let fields = decoder.decode_fields(root, &FILE_KEYS);
+    decoder.check_version(root, fields.get("version"));
+    let tasks = decoder.decode_tasks(root, fields.get("tasks"));
+
+    KinderFile {
+        summary: decoder.decode_text(fields.get("summary")).text,
+        vars: decoder.decode_text_map(fields.get("vars")),
+        env: decoder.decode_text_map(fields.get("env")),
         tasks,
         warnings: Vec::new(),
     }
 }
 
-struct Reader<'a> {
+/// The timeout that this value gives a task; the default if it is not valid.
+pub(in crate::kinder) fn task_timeout(node: &Node) -> Duration {
+    let mut decoder = Decoder {
+        problems: &mut Vec::new(),
+    };
+    decoder.decode_timeout(Some(node))
+}
+
+/// The entries of a map, by the spelling of their keys in [`FILE_KEYS`] or [`TASK_KEYS`].
+struct Fields<'a> {
+    entries: BTreeMap<&'static str, &'a Entry>,
+}
+
+impl<'a> Fields<'a> {
+    fn get(&self, key: &str) -> Option<&'a Node> {
+        self.entries.get(key).map(|entry| &entry.node)
+    }
+}
+
+/// Its methods take `None` for a key that is missing.
+struct Decoder<'a> {
     problems: &'a mut Vec<Problem>,
 }
 
-impl Reader<'_> {
-    fn wrong(&mut self, place: Place, what: impl Into<String>, help: &str) {
-        let problem = Problem::at(place, what);
-        self.problems.push(if help.is_empty() {
-            problem
-        } else {
-            problem.help(help)
-        });
+impl Decoder<'_> {
+    fn report(&mut self, place: Place, message: impl Into<String>, help: &str) {
+        self.problems.push(Problem::at(place, message).help(help));
     }
 
-    fn unexpected(&mut self, node: &Node, expected: &str, help: &str) {
-        self.wrong(
-            node.place,
-            format!("this is {}, expected {expected}", what(node)),
-            help,
-        );
-    }
+    fn decode_fields<'n>(&mut self, map: &'n Node, keys: &[&'static str]) -> Fields<'n> {
+        if !matches!(map.value, Value::Map(_)) && !is_null(map) {
+            let expected = format!("a map of {}", keys.join(", "));
+            self.problems.push(wrong_type(map, &expected));
+        }
 
-    /// The entries of a map, by the known names; others are reported.
-    fn map<'n>(
-        &mut self,
-        node: &'n Node,
-        known: &'static [&'static str],
-    ) -> BTreeMap<&'static str, &'n Entry> {
-        let entries = match &node.value {
-            Value::Map(entries) => entries.as_slice(),
-            _ if is_null(node) => &[],
-            _ => {
-                self.unexpected(node, &format!("a map of {}", known.join(", ")), "");
-                &[]
-            }
-        };
-        let mut found: BTreeMap<&'static str, &Entry> = BTreeMap::new();
-        for entry in entries {
+        let mut entries: BTreeMap<&'static str, &Entry> = BTreeMap::new();
+        for entry in map.entries() {
             // as Go's decoder does
-            let Some(name) = known
-                .iter()
-                .find(|name| name.eq_ignore_ascii_case(&entry.key))
-            else {
-                let help = match suggestion(&entry.key, known.iter().copied()) {
-                    Some(meant) => format!("did you mean `{meant}`?"),
-                    None => format!("keys here are: {}", known.join(", ")),
-                };
-                self.wrong(entry.at, format!("unknown key `{}`", entry.key), &help);
+            let Some(key) = keys.iter().find(|key| key.eq_ignore_ascii_case(&entry.key)) else {
+                self.report_unknown_key(entry, keys);
                 continue;
             };
-            match found.get(name) {
-                Some(first) => {
-                    let what = format!(
-                        "the key `{name}` already exists, as `{}`: case is ignored",
-                        first.key
-                    );
-                    self.wrong(entry.at, what, "remove one of them");
-                }
-                None => drop(found.insert(name, entry)),
+
+            if let Some(first) = entries.get(key) {
+                let message = format!(
+                    "the key `{key}` already exists, as `{}`: case is ignored",
+                    first.key
+                );
+                self.report(entry.at, message, "remove one of them");
+            } else {
+                entries.insert(key, entry);
             }
         }
-        found
+        Fields { entries }
     }
 
-    fn version(&mut self, root: &Node, node: Option<&Node>) {
-        let Some(node) = node else {
-            self.wrong(
+    fn report_unknown_key(&mut self, entry: &Entry, keys: &[&'static str]) {
+        let help = match suggestion(&entry.key, keys.iter().copied()) {
+            Some(similar) => format!("did you mean `{similar}`?"),
+            None => format!("keys here are: {}", keys.join(", ")),
+        };
+        self.report(entry.at, format!("unknown key `{}`", entry.key), &help);
+    }
+
+    fn check_version(&mut self, root: &Node, version: Option<&Node>) {
+        let Some(version) = version else {
+            self.report(
                 root.place,
                 "the key `version` is missing",
                 "write `version: 1`",
             );
             return;
         };
-        match &node.value {
-            _ if is_one(node) => {}
-            Value::Scalar(text) if text.style != Style::Plain => {
-                self.wrong(
-                    node.place,
-                    format!("this is the text {:?}, expected the number 1", text.text),
-                    "remove the quotes",
-                );
+        if is_number_one(version) {
+            return;
+        }
+
+        match quoted_text(version) {
+            Some(text) => {
+                let message = format!("this is the text {text:?}, expected the number 1");
+                self.report(version.place, message, "remove the quotes");
             }
-            _ => self.unexpected(node, "the number 1", ""),
+            None => self.problems.push(wrong_type(version, "the number 1")),
         }
     }
 
-    /// A text; numbers, booleans and null are converted.
-    fn text(&mut self, node: Option<&Node>) -> Raw {
+    fn decode_tasks(&mut self, root: &Node, list: Option<&Node>) -> Vec<KinderTask> {
+        let problems_before = self.problems.len();
+        let tasks = self.decode_list(list);
+        if tasks.is_empty() && self.problems.len() == problems_before {
+            let place = list.unwrap_or(root).place;
+            self.problems.push(Problem::at(
+                place,
+                "the workflow has no tasks; add at least one",
+            ));
+        }
+
+        tasks
+            .iter()
+            .filter_map(|task| self.decode_task(task))
+            .collect()
+    }
+
+    /// `None` if the node is no map.
+    fn decode_task(&mut self, node: &Node) -> Option<KinderTask> {
+        let problems_before = self.problems.len();
+        let fields = self.decode_fields(node, &TASK_KEYS);
+        let args = self.decode_text_list(fields.get("args"));
+        let task = KinderTask {
+            place: node.place,
+            name: self.decode_text(fields.get("name")),
+            description: self.decode_text(fields.get("description")).text,
+            dir: self.decode_text(fields.get("dir")).text,
+            cmd: self.decode_text(fields.get("cmd")),
+            args,
+            import: self.decode_text(fields.get("import")),
+            force: self.decode_bool(fields.get("force")),
+            ignore_error: self.decode_bool(fields.get("ignoreError")),
+            timeout: self.decode_timeout(fields.get("timeout")),
+        };
+
+        // what a task with errors seems to lack may be in the part that has the error
+        let has_problems = self.problems.len() > problems_before;
+        if task.is_import() {
+            self.check_keys_of_import(&fields);
+        } else if task.cmd.text.is_empty() && !has_problems {
+            self.report(
+                task.cmd.place.unwrap_or(node.place),
+                "this task has neither `cmd` nor `import`",
+                "say which program it runs, or which file's tasks take its place",
+            );
+        }
+
+        matches!(node.value, Value::Map(_)).then_some(task)
+    }
+
+    fn check_keys_of_import(&mut self, fields: &Fields<'_>) {
+        for key in KEYS_REFUSED_WITH_IMPORT {
+            if let Some(entry) = fields.entries.get(key)
+                && !is_go_zero_value(&entry.node)
+            {
+                let message = format!("a task with `import` cannot have `{key}`");
+                self.report(
+                    entry.at,
+                    message,
+                    "set it in the tasks of the imported file",
+                );
+            }
+        }
+    }
+
+    /// Numbers, booleans and null are converted.
+    fn decode_text(&mut self, node: Option<&Node>) -> Raw {
         let Some(node) = node else {
             return Raw::default();
         };
+
         let text = match &node.value {
-            Value::Scalar(text) if text.style == Style::Plain => yaml11_text(&text.text),
-            Value::Scalar(text) => text.text.clone(),
+            Value::Scalar(scalar) => scalar_text(scalar),
             Value::List(_) | Value::Map(_) => {
-                self.unexpected(node, "a text", "");
+                self.problems.push(wrong_type(node, "a text"));
                 String::new()
             }
         };
@@ -190,188 +246,155 @@ impl Reader<'_> {
         }
     }
 
-    /// A map of texts.
-    fn texts(&mut self, node: Option<&Node>) -> BTreeMap<String, Raw> {
+    fn decode_text_map(&mut self, node: Option<&Node>) -> BTreeMap<String, Raw> {
         let Some(node) = node else {
             return BTreeMap::new();
         };
-        match &node.value {
-            Value::Map(entries) => entries
-                .iter()
-                .map(|entry| (entry.key.clone(), self.text(Some(&entry.node))))
-                .collect(),
-            _ if is_null(node) => BTreeMap::new(),
-            _ => {
-                self.unexpected(node, "a map of texts", "");
-                BTreeMap::new()
-            }
+        if !matches!(node.value, Value::Map(_)) && !is_null(node) {
+            self.problems.push(wrong_type(node, "a map of texts"));
         }
+
+        node.entries()
+            .iter()
+            .map(|entry| (entry.key.clone(), self.decode_text(Some(&entry.node))))
+            .collect()
     }
 
-    fn list<'n>(&mut self, node: Option<&'n Node>) -> &'n [Node] {
+    fn decode_text_list(&mut self, node: Option<&Node>) -> Vec<Raw> {
+        self.decode_list(node)
+            .iter()
+            .map(|item| self.decode_text(Some(item)))
+            .collect()
+    }
+
+    fn decode_list<'n>(&mut self, node: Option<&'n Node>) -> &'n [Node] {
         let Some(node) = node else { return &[] };
+
         match &node.value {
             Value::List(items) => items,
             _ if is_null(node) => &[],
             _ => {
-                self.unexpected(node, "a list", "");
+                self.problems.push(wrong_type(node, "a list"));
                 &[]
             }
         }
     }
 
-    fn boolean(&mut self, node: Option<&Node>) -> bool {
+    fn decode_bool(&mut self, node: Option<&Node>) -> bool {
         let Some(node) = node else { return false };
-        match unquoted(node) {
+
+        match typed_value(node) {
             Plain::Bool(value) => value,
             Plain::Null => false,
             _ => {
-                let is_quoted =
-                    matches!(&node.value, Value::Scalar(text) if text.style != Style::Plain);
-                self.unexpected(
-                    node,
-                    "true or false",
-                    if is_quoted { "remove the quotes" } else { "" },
-                );
+                let mut problem = wrong_type(node, "true or false");
+                if quoted_text(node).is_some() {
+                    problem = problem.help("remove the quotes");
+                }
+                self.problems.push(problem);
                 false
             }
         }
     }
 
-    fn limit(&mut self, node: Option<&Node>) -> Duration {
-        let Some(node) = node else { return TASK_LIMIT };
-        let example =
-            "write it with its unit, as in 30s, 5m or 1h30m; a number alone is nanoseconds";
-        let Value::Scalar(text) = &node.value else {
-            self.unexpected(node, "a duration", example);
-            return TASK_LIMIT;
+    fn decode_timeout(&mut self, node: Option<&Node>) -> Duration {
+        let Some(node) = node else {
+            return DEFAULT_TASK_TIMEOUT;
         };
-        limit(node, &text.text).unwrap_or_else(|why| {
-            self.wrong(node.place, why, example);
-            TASK_LIMIT
-        })
-    }
 
-    fn task(&mut self, node: &Node) -> Option<Task> {
-        let before = self.problems.len();
-        let entries = self.map(node, &TASK);
-        let is_map = matches!(node.value, Value::Map(_));
-        let get = |key: &str| entries.get(key).map(|entry| &entry.node);
-        let args = self
-            .list(get("args"))
-            .iter()
-            .map(|arg| self.text(Some(arg)))
-            .collect();
-        let task = Task {
-            place: node.place,
-            name: self.text(get("name")),
-            description: self.text(get("description")).text,
-            dir: self.text(get("dir")).text,
-            cmd: self.text(get("cmd")),
-            args,
-            import: self.text(get("import")),
-            force: self.boolean(get("force")),
-            ignore_error: self.boolean(get("ignoreError")),
-            limit: self.limit(get("timeout")),
+        let problem = match &node.value {
+            Value::Scalar(scalar) => match parse_timeout(node, &scalar.text) {
+                Ok(timeout) => return timeout,
+                Err(error) => Problem::at(node.place, error.to_string()),
+            },
+            Value::List(_) | Value::Map(_) => wrong_type(node, "a duration"),
         };
-        if task.import.text.is_empty() {
-            // what a task with errors seems to lack may be in the part that has the error
-            if task.cmd.text.is_empty() && self.problems.len() == before {
-                let place = task.cmd.place.unwrap_or(node.place);
-                self.wrong(
-                    place,
-                    "this task has neither `cmd` nor `import`",
-                    "say which program it runs, or which file's tasks take its place",
-                );
-            }
-            return is_map.then_some(task);
-        }
-        for key in ["dir", "cmd", "args", "force", "timeout", "ignoreError"] {
-            if let Some(entry) = entries.get(key).filter(|entry| is_set(&entry.node)) {
-                self.wrong(
-                    entry.at,
-                    format!("a task with `import` cannot have `{key}`"),
-                    "set it in the tasks of the imported file",
-                );
-            }
-        }
-        Some(task)
+        self.problems.push(problem.help(TIMEOUT_HELP));
+        DEFAULT_TASK_TIMEOUT
     }
 }
 
-/// The timeout that this value gives a task; the default if it is not valid.
-pub(in crate::kinder) fn task_limit(node: &Node) -> Duration {
-    Reader {
-        problems: &mut Vec::new(),
-    }
-    .limit(Some(node))
+#[derive(Debug, Error)]
+enum TimeoutError {
+    #[error(transparent)]
+    Syntax(#[from] DurationError),
+    #[error("{0} is not a duration")]
+    OutOfRange(i128),
+    #[error("{text:?} is negative; a timeout must be positive")]
+    Negative { text: String },
 }
 
-/// A task's timeout; 0 means the default.
-///
-/// # Errors
-/// Why it is not a duration.
-fn limit(node: &Node, text: &str) -> Result<Duration, String> {
-    let nanoseconds = match unquoted(node) {
+/// 0 means the default.
+fn parse_timeout(node: &Node, text: &str) -> Result<Duration, TimeoutError> {
+    let nanoseconds = match typed_value(node) {
         Plain::Null => 0,
-        Plain::Int(n) => i64::try_from(n).map_err(|_| format!("{n} is not a duration"))?,
+        Plain::Int(number) => {
+            i64::try_from(number).map_err(|_| TimeoutError::OutOfRange(number))?
+        }
         #[expect(clippy::cast_possible_truncation, reason = "Go does the same")]
-        Plain::Float(n) if n.is_finite() => n as i64,
-        Plain::Float(_) | Plain::Bool(_) => return Err(format!("{text:?} is not a duration")),
-        Plain::Text => duration::parse(text)?,
+        Plain::Float(number) if number.is_finite() => number as i64,
+        Plain::Float(_) | Plain::Bool(_) => return Err(DurationError::invalid(text).into()),
+        Plain::Text => parse_nanoseconds(text)?,
     };
+
     match u64::try_from(nanoseconds) {
-        Ok(0) => Ok(TASK_LIMIT),
-        Ok(n) => Ok(Duration::from_nanos(n)),
-        Err(_) => Err(format!("{text:?} is negative; a timeout must be positive")),
+        Ok(0) => Ok(DEFAULT_TASK_TIMEOUT),
+        Ok(nanoseconds) => Ok(Duration::from_nanos(nanoseconds)),
+        Err(_) => Err(TimeoutError::Negative {
+            text: text.to_owned(),
+        }),
     }
 }
 
-/// Does it differ from Go's zero value?
-fn is_set(node: &Node) -> bool {
+/// The value of an unquoted scalar; everything else counts as text.
+fn typed_value(node: &Node) -> Plain {
     match &node.value {
-        Value::Map(_) => true,
-        Value::List(items) => !items.is_empty(),
-        Value::Scalar(text) => {
-            !text.text.is_empty()
-                && !matches!(
-                    unquoted(node),
+        Value::Scalar(scalar) if scalar.style == Style::Plain => plain(&scalar.text),
+        _ => Plain::Text,
+    }
+}
+
+fn quoted_text(node: &Node) -> Option<&str> {
+    match &node.value {
+        Value::Scalar(scalar) if scalar.style != Style::Plain => Some(&scalar.text),
+        _ => None,
+    }
+}
+
+pub(super) fn is_number_one(node: &Node) -> bool {
+    [Plain::Int(1), Plain::Float(1.0)].contains(&typed_value(node))
+}
+
+fn is_null(node: &Node) -> bool {
+    typed_value(node) == Plain::Null
+}
+
+fn is_go_zero_value(node: &Node) -> bool {
+    match &node.value {
+        Value::Map(_) => false,
+        Value::List(items) => items.is_empty(),
+        Value::Scalar(scalar) => {
+            scalar.text.is_empty()
+                || matches!(
+                    typed_value(node),
                     Plain::Null | Plain::Bool(false) | Plain::Int(0)
                 )
         }
     }
 }
 
-/// The value of an unquoted scalar; everything else counts as text.
-fn unquoted(node: &Node) -> Plain {
-    match &node.value {
-        Value::Scalar(text) if text.style == Style::Plain => plain(&text.text),
-        _ => Plain::Text,
-    }
-}
-
-/// Is it the number 1?
-pub(super) fn is_one(node: &Node) -> bool {
-    [Plain::Int(1), Plain::Float(1.0)].contains(&unquoted(node))
-}
-
-fn is_null(node: &Node) -> bool {
-    unquoted(node) == Plain::Null
-}
-
-/// A value, described for an error message.
-fn what(node: &Node) -> String {
-    match &node.value {
+fn wrong_type(node: &Node, expected: &str) -> Problem {
+    let actual = match &node.value {
         Value::Map(_) => "a map".into(),
         Value::List(_) => "a list".into(),
         _ if is_null(node) => "nothing".into(),
-        Value::Scalar(text) => format!("{:?}", start(&text.text)),
-    }
+        Value::Scalar(scalar) => format!("{:?}", truncate_for_message(&scalar.text)),
+    };
+    Problem::at(node.place, format!("this is {actual}, expected {expected}"))
 }
 
-/// The start of a text, for an error message: a file that is not YAML is one long text.
-fn start(text: &str) -> String {
-    let start: String = text.chars().take(60).collect();
+fn truncate_for_message(text: &str) -> String {
+    let start: String = text.chars().take(MAX_QUOTED_CHARS).collect();
     if start.len() < text.len() {
         start + "…"
     } else {

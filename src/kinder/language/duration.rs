@@ -1,5 +1,7 @@
 //! Go's durations: `1h30m`, `1.5s`, `-2us`.
 
+use thiserror::Error;
+
 /// Units with their nanoseconds.
 const UNITS: [(&str, u64); 8] = [
     ("ns", 1),
@@ -12,57 +14,93 @@ const UNITS: [(&str, u64); 8] = [
     ("h", 3_600 * 1_000_000_000),
 ];
 
-/// Nanoseconds.
-///
-/// # Errors
-/// Why it is not a duration.
-pub fn parse(text: &str) -> Result<i64, String> {
-    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
-    let none = || format!("{text:?} is not a duration");
-    if unsigned == "0" {
-        return Ok(0);
-    }
-    if unsigned.is_empty() {
-        return Err(none());
-    }
-    let (mut rest, mut sum) = (unsigned, 0_u64);
-    while !rest.is_empty() {
-        let end = rest
-            .find(|c: char| !c.is_ascii_digit() && c != '.')
-            .unwrap_or(rest.len());
-        let (number, behind) = rest.split_at(end);
-        if !number.bytes().any(|b| b.is_ascii_digit()) || number.matches('.').count() > 1 {
-            return Err(none());
-        }
-        let end = behind
-            .find(|c: char| c.is_ascii_digit() || c == '.')
-            .unwrap_or(behind.len());
-        let (unit, behind) = behind.split_at(end);
-        if unit.is_empty() {
-            return Err(format!("the duration {text:?} has no unit"));
-        }
-        let Some((_, factor)) = UNITS.iter().find(|(name, _)| *name == unit) else {
-            return Err(format!(
-                "{text:?} is not a duration: there is no unit {unit:?}"
-            ));
-        };
-        sum = part(number, *factor)
-            .and_then(|part| sum.checked_add(part))
-            .ok_or_else(none)?;
-        rest = behind;
-    }
-    let sum = i64::try_from(sum).map_err(|_| none())?;
-    Ok(if text.starts_with('-') { -sum } else { sum })
+#[derive(Debug, Error, PartialEq, Eq)]
+pub(super) enum DurationError {
+    #[error("{text:?} is not a duration")]
+    Invalid { text: String },
+    #[error("the duration {text:?} has no unit")]
+    MissingUnit { text: String },
+    #[error("{text:?} is not a duration: there is no unit {unit:?}")]
+    UnknownUnit { text: String, unit: String },
 }
 
-/// `1.5` of a unit; digits below a nanosecond are ignored.
-fn part(number: &str, factor: u64) -> Option<u64> {
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-    let whole: u64 = format!("0{whole}").parse().ok()?;
+impl DurationError {
+    pub(super) fn invalid(text: &str) -> Self {
+        Self::Invalid {
+            text: text.to_owned(),
+        }
+    }
+}
+
+/// Returns nanoseconds, or why the text is not a duration.
+// RENAME: parse_go_duration
+pub fn go_duration(text: &str) -> Result<i64, String> {
+    parse_nanoseconds(text).map_err(|error| error.to_string())
+}
+
+pub(super) fn parse_nanoseconds(text: &str) -> Result<i64, DurationError> {
+    let mut rest = text.strip_prefix(['+', '-']).unwrap_or(text);
+    match rest {
+        "0" => return Ok(0),
+        "" => return Err(DurationError::invalid(text)),
+        _ => {}
+    }
+
+    let mut total = 0_u64;
+    while !rest.is_empty() {
+        let (number, after_number) = split_prefix(rest, is_number_char);
+        let (unit, after_unit) = split_prefix(after_number, |c| !is_number_char(c));
+        if !is_decimal_number(number) {
+            return Err(DurationError::invalid(text));
+        }
+
+        total = to_nanoseconds(number, unit_nanoseconds(unit, text)?)
+            .and_then(|part| total.checked_add(part))
+            .ok_or_else(|| DurationError::invalid(text))?;
+        rest = after_unit;
+    }
+
+    let total = i64::try_from(total).map_err(|_| DurationError::invalid(text))?;
+    Ok(if text.starts_with('-') { -total } else { total })
+}
+
+fn split_prefix(text: &str, is_in_prefix: fn(char) -> bool) -> (&str, &str) {
+    let end = text.find(|c| !is_in_prefix(c)).unwrap_or(text.len());
+    text.split_at(end)
+}
+
+fn is_number_char(c: char) -> bool {
+    c.is_ascii_digit() || c == '.'
+}
+
+fn is_decimal_number(number: &str) -> bool {
+    number.contains(|c: char| c.is_ascii_digit()) && number.matches('.').count() <= 1
+}
+
+/// `text` is the duration that the unit is part of.
+fn unit_nanoseconds(unit: &str, text: &str) -> Result<u64, DurationError> {
+    match UNITS.into_iter().find(|(name, _)| *name == unit) {
+        Some((_, nanoseconds)) => Ok(nanoseconds),
+        None if unit.is_empty() => Err(DurationError::MissingUnit {
+            text: text.to_owned(),
+        }),
+        None => Err(DurationError::UnknownUnit {
+            text: text.to_owned(),
+            unit: unit.to_owned(),
+        }),
+    }
+}
+
+/// `number` is a decimal such as `1.5`; digits below a nanosecond are ignored. `None` if the result is too large.
+fn to_nanoseconds(number: &str, unit_nanoseconds: u64) -> Option<u64> {
+    let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let integer: u64 = format!("0{integer}").parse().ok()?;
     // enough digits: a nanosecond of an hour has thirteen
     let fraction: u64 = format!("{fraction:0<18.18}").parse().ok()?;
-    let factor = u128::from(factor);
-    u64::try_from(u128::from(whole) * factor + u128::from(fraction) * factor / 10_u128.pow(18)).ok()
+
+    let unit = u128::from(unit_nanoseconds);
+    let total = u128::from(integer) * unit + u128::from(fraction) * unit / 10_u128.pow(18);
+    u64::try_from(total).ok()
 }
 
 #[cfg(test)]
@@ -70,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_are_what_go_reads() {
+    fn durations_are_what_go_reads() {
         for (text, nanoseconds) in [
             ("5m", 300_000_000_000),
             ("1h30m", 5_400_000_000_000),
@@ -87,9 +125,13 @@ mod tests {
             ("-5s", -5_000_000_000),
             ("1m1m", 120_000_000_000),
         ] {
-            assert_eq!(parse(text), Ok(nanoseconds), "{text}");
+            assert_eq!(parse_nanoseconds(text), Ok(nanoseconds), "{text}");
         }
-        for (text, says) in [
+    }
+
+    #[test]
+    fn what_go_refuses_is_explained() {
+        for (text, expected) in [
             ("", "is not a duration"),
             ("5", "has no unit"),
             ("300", "has no unit"),
@@ -102,11 +144,8 @@ mod tests {
             ("five", "is not a duration"),
             ("--5s", "is not a duration"),
         ] {
-            assert!(
-                parse(text).expect_err(text).contains(says),
-                "{text}: {:?}",
-                parse(text)
-            );
+            let error = parse_nanoseconds(text).expect_err(text).to_string();
+            assert!(error.contains(expected), "{text}: {error}");
         }
     }
 
@@ -116,8 +155,8 @@ mod tests {
         #[test]
         fn a_duration_is_the_sum_of_its_parts(hours in 0..99_i64, seconds in 0..99_i64, nanos in 0..1_000_000_000_i64) {
             let expected = (hours * 3_600 + seconds) * 1_000_000_000 + nanos;
-            assert_eq!(parse(&format!("{hours}h{seconds}.{nanos:09}s")), Ok(expected));
-            assert_eq!(parse(&format!("-{nanos}ns{seconds}s{hours}h")), Ok(-expected));
+            assert_eq!(parse_nanoseconds(&format!("{hours}h{seconds}.{nanos:09}s")), Ok(expected));
+            assert_eq!(parse_nanoseconds(&format!("-{nanos}ns{seconds}s{hours}h")), Ok(-expected));
         }
     }
 }

@@ -4,138 +4,91 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf, absolute};
 use std::time::Duration;
 
-use super::decode::{self, File};
-use super::merge::merge;
-use super::traps;
+use super::decode::{KinderFile, KinderTask, is_number_one};
+use super::imports::decode_with_imports;
+use super::tree::find_value;
 use crate::cluster::Topology;
 use crate::invariant::Invariants;
-use crate::plan;
-use crate::plan::{Artifacts, Language, Loaded, Plan, Request, Step, Task};
+use crate::plan::{self, Artifacts, Language, Loaded, Plan, Request, Step, Task};
 use crate::step::Cmd;
 use crate::workflow::expand::{Raw, Unknown, Values, resolve, write_out};
-use crate::workflow::file::{Dialect, Node, Problem, Problems, Sources, Value, yaml11_key};
+use crate::workflow::file::{Node, Problem, Problems, Sources, Value, yaml11_key};
 use crate::workflow::{ClusterSpec, Load, Span};
 
 /// A timeout below this was surely meant to have a unit.
-const UNLIKELY: Duration = Duration::from_millis(1);
-/// The variable that names the artifacts folder for tasks.
-const ARTIFACTS: &str = "ARTIFACTS";
+const MIN_PLAUSIBLE_TIMEOUT: Duration = Duration::from_millis(1);
+/// Names the artifacts folder for tasks.
+const ARTIFACTS_VARIABLE: &str = "ARTIFACTS";
 
 const VERSION_1: plan::OtherLanguage = plan::OtherLanguage {
-    is_in: is_it,
-    plans: version_1,
+    is_in: is_version_1,
+    plans: load_version_1,
 };
 
 /// The plans of a file's cases, in joinder's language or in kinder's.
 ///
 /// # Errors
 /// All errors in the file, in any of its cases.
+// RENAME: plan_workflow_file
 pub fn plans(path: &Path, request: &Request) -> Result<Loaded, Problems> {
     plan::plans(path, request, VERSION_1)
 }
 
 /// The plans of a text, as if it were in the file `path`.
-///
-/// # Errors
-/// As [`plans`].
+// RENAME: plan_workflow_text
 pub fn plans_of_text(path: &Path, text: &str, request: &Request) -> Result<Loaded, Problems> {
     plan::plans_of_text(path, text, request, Some(VERSION_1))
 }
 
-/// Does a file say that its version is 1, also in quotes?
-fn is_it(root: &Node) -> bool {
-    decode::version(root).is_some_and(|node| {
-        decode::is_one(node) || matches!(&node.value, Value::Scalar(text) if text.text == "1")
-    })
+/// A 1 in quotes counts too, so that the decoder can explain that mistake.
+fn is_version_1(root: &Node) -> bool {
+    let Some(version) = find_value(root, "version") else {
+        return false;
+    };
+    is_number_one(version) || matches!(&version.value, Value::Scalar(scalar) if scalar.text == "1")
 }
 
-/// The plan of a file of version 1. Errors in it and in its imports go to `problems`.
-fn version_1(
+/// Errors in the file and in its imports go to `problems`.
+fn load_version_1(
     path: &Path,
     root: Node,
     request: &Request,
     sources: &mut Sources,
     problems: &mut Vec<Problem>,
 ) -> Loaded {
-    let mut whole = whole(root, path, &mut Vec::new(), sources, problems);
-    let mut loaded = Loaded {
-        vars: whole.vars.keys().cloned().collect(),
-        ..Loaded::default()
-    };
-    for (name, value) in request
-        .vars
-        .iter()
-        .filter(|(name, _)| loaded.vars.contains(name))
-    {
-        whole.vars.insert(
-            name.clone(),
-            Raw {
+    let mut file = decode_with_imports(root, path, sources, problems);
+    for (name, value) in &request.vars {
+        if let Some(var) = file.vars.get_mut(name) {
+            *var = Raw {
                 text: value.clone(),
                 place: None,
-            },
-        );
+            };
+        }
     }
-    let plan = plan(path, whole, request, sources, problems);
+
+    let mut loaded = Loaded {
+        vars: file.vars.keys().cloned().collect(),
+        ..Loaded::default()
+    };
+    let plan = plan_file(path, file, request, sources, problems);
     // version 1 has no matrix, so `--case` selects nothing
-    loaded
-        .plans
-        .extend(plan.filter(|_| request.cases.is_empty()));
-    loaded
-}
-
-/// A file with its imports resolved.
-fn whole(
-    mut root: Node,
-    path: &Path,
-    above: &mut Vec<PathBuf>,
-    sources: &mut Sources,
-    problems: &mut Vec<Problem>,
-) -> File {
-    merge(&mut root, problems);
-    let mut file = decode::file(&root, problems);
-    file.warnings = traps::changed_values(&root, sources);
-    above.push(path.canonicalize().unwrap_or_else(|_| path.to_owned()));
-    for task in std::mem::take(&mut file.tasks) {
-        if task.import.text.is_empty() {
-            file.tasks.push(task);
-            continue;
-        }
-        let at = task.import.place.unwrap_or(task.place);
-        let read = sources.import(
-            &task.import.text,
-            at,
-            path,
-            above,
-            Dialect::Yaml11,
-            problems,
-        );
-        let Some((target, root)) = read else { continue };
-        let imported = whole(root, &target, above, sources, problems);
-        file.tasks.extend(imported.tasks);
-        file.warnings.extend(imported.warnings);
-        // the importing file overrides its imports; of two imports, the first wins
-        for (own, others) in [
-            (&mut file.vars, imported.vars),
-            (&mut file.env, imported.env),
-        ] {
-            for (name, raw) in others {
-                own.entry(name).or_insert(raw);
-            }
-        }
+    if let Some(plan) = plan
+        && request.cases.is_empty()
+    {
+        loaded.plans.push(plan);
     }
-    above.pop();
-    file
+    loaded
 }
 
-fn plan(
+fn plan_file(
     path: &Path,
-    file: File,
+    file: KinderFile,
     request: &Request,
     sources: &Sources,
     problems: &mut Vec<Problem>,
 ) -> Option<Plan> {
+    let first_new_problem = problems.len();
     let rules = (request.labels.clone(), Unknown::WhereAsked);
-    let first = problems.len();
     let mut values = resolve(
         &file.vars,
         &file.env,
@@ -144,71 +97,40 @@ fn plan(
         sources,
         problems,
     );
-    let artifacts = artifacts(&request.artifacts, &values);
+
     // set only now, as in kinder: templates of vars see the variable from the environment
-    values
-        .env
-        .insert(ARTIFACTS.to_owned(), artifacts.display().to_string());
-    let env = values
-        .env
-        .clone()
-        .into_iter()
-        .filter(|(name, _)| file.env.contains_key(name) || name == ARTIFACTS)
-        .collect();
-    let expand = |word: &Raw, problems: &mut Vec<Problem>| match word.place {
-        Some(place) => write_out(&word.text, place, &values, sources)
-            .map_err(|all| problems.extend(all))
-            .unwrap_or_default(),
-        None => String::new(),
+    let artifacts = artifacts_folder(&request.artifacts, &values);
+    values.env.insert(
+        ARTIFACTS_VARIABLE.to_owned(),
+        artifacts.display().to_string(),
+    );
+    let env = task_environment(&file, &values);
+
+    let mut planner = TaskPlanner {
+        values: &values,
+        sources,
+        problems,
     };
-    let mut tasks = Vec::new();
-    for (at, task) in file.tasks.into_iter().enumerate() {
-        let before = problems.len();
-        let program = expand(&task.cmd, problems);
-        let args = task.args.iter().map(|arg| expand(arg, problems)).collect();
-        if program.is_empty() && problems.len() == before && !task.cmd.text.is_empty() {
-            problems.push(Problem::at(
-                task.cmd.place.unwrap_or(task.place),
-                "`cmd` is empty after its templates are expanded",
-            ));
-        }
-        let dir = (!task.dir.is_empty()).then(|| task.dir.into());
-        // kinder counts from 0
-        let name = if task.name.text.is_empty() {
-            format!("task-{at:02}")
-        } else {
-            task.name.text
-        };
-        tasks.push(Task {
-            index: at,
-            description: task.description,
-            timeout: Span(task.limit),
-            force: task.force,
-            ignore_error: task.ignore_error,
-            ..Task::new(&name, Step::Cmd(Cmd { program, args, dir }))
-        });
+    let tasks: Vec<Task> = file
+        .tasks
+        .into_iter()
+        .enumerate()
+        .map(|(index, task)| planner.plan_task(index, task))
+        .collect();
+    for problem in &mut problems[first_new_problem..] {
+        explain_changed_key(problem, &file.vars);
     }
-    for problem in &mut problems[first..] {
-        teach(problem, &file.vars);
-    }
+
     let mut topology = Topology::of(&ClusterSpec::default(), request.name.as_deref()).ok()?;
     topology.warnings.extend(file.warnings);
-    let short = tasks.iter().filter(|task| task.timeout.0 < UNLIKELY);
-    topology.warnings.extend(short.map(|task| {
-        format!(
-            "task-{:02} has {} ns: a timeout without a unit is nanoseconds",
-            task.index,
-            task.timeout.0.as_nanos()
-        )
-    }));
+    topology
+        .warnings
+        .extend(tasks.iter().filter_map(short_timeout_warning));
+
     Some(Plan {
         language: Language::V1 { artifacts },
         file: path.display().to_string(),
-        case: path
-            .file_stem()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned(),
+        case: path.file_stem().unwrap_or_default().display().to_string(),
         summary: file.summary,
         env,
         topology,
@@ -223,33 +145,119 @@ fn plan(
     })
 }
 
-/// Explains why a var is missing if YAML 1.1 reads its key as another value.
-fn teach(problem: &mut Problem, vars: &BTreeMap<String, Raw>) {
-    let Some(name) = problem
-        .what
-        .strip_prefix("there is no var `")
-        .and_then(|rest| rest.strip_suffix('`'))
-    else {
-        return;
+fn artifacts_folder(requested: &Artifacts, values: &Values) -> PathBuf {
+    let fallback = match requested {
+        Artifacts::Here(dir) => return dir.clone(),
+        Artifacts::Else(dir) => dir,
     };
-    let meant = yaml11_key(name).filter(|key| key != name && vars.contains_key(key));
-    if let Some(key) = meant {
+
+    match values.env.get(ARTIFACTS_VARIABLE) {
+        Some(dir) if !dir.is_empty() => absolute(dir).unwrap_or_else(|_| dir.into()),
+        _ => fallback.clone(),
+    }
+}
+
+/// What the file adds to the environment that its tasks inherit.
+fn task_environment(file: &KinderFile, values: &Values) -> Vec<(String, String)> {
+    values
+        .env
+        .clone()
+        .into_iter()
+        .filter(|(name, _)| file.env.contains_key(name) || name == ARTIFACTS_VARIABLE)
+        .collect()
+}
+
+struct TaskPlanner<'a> {
+    values: &'a Values,
+    sources: &'a Sources,
+    problems: &'a mut Vec<Problem>,
+}
+
+impl TaskPlanner<'_> {
+    /// kinder counts tasks from 0.
+    fn plan_task(&mut self, index: usize, task: KinderTask) -> Task {
+        let command = self.plan_command(&task);
+        let name = if task.name.text.is_empty() {
+            format!("task-{index:02}")
+        } else {
+            task.name.text
+        };
+
+        Task {
+            index,
+            description: task.description,
+            timeout: Span(task.timeout),
+            force: task.force,
+            ignore_error: task.ignore_error,
+            ..Task::new(&name, Step::Cmd(command))
+        }
+    }
+
+    fn plan_command(&mut self, task: &KinderTask) -> Cmd {
+        let problems_before = self.problems.len();
+        let program = self.expand(&task.cmd);
+        let args = task.args.iter().map(|arg| self.expand(arg)).collect();
+
+        let has_problems = self.problems.len() > problems_before;
+        if program.is_empty() && !task.cmd.text.is_empty() && !has_problems {
+            self.problems.push(Problem::at(
+                task.cmd.place.unwrap_or(task.place),
+                "`cmd` is empty after its templates are expanded",
+            ));
+        }
+
+        let dir = match task.dir.as_str() {
+            "" => None,
+            dir => Some(dir.into()),
+        };
+        Cmd { program, args, dir }
+    }
+
+    /// Empty if the template is missing or has problems.
+    fn expand(&mut self, template: &Raw) -> String {
+        let Some(place) = template.place else {
+            return String::new();
+        };
+
+        match write_out(&template.text, place, self.values, self.sources) {
+            Ok(text) => text,
+            Err(problems) => {
+                self.problems.extend(problems);
+                String::new()
+            }
+        }
+    }
+}
+
+fn short_timeout_warning(task: &Task) -> Option<String> {
+    let Span(timeout) = task.timeout;
+    if timeout >= MIN_PLAUSIBLE_TIMEOUT {
+        return None;
+    }
+
+    Some(format!(
+        "task-{:02} has {} ns: a timeout without a unit is nanoseconds",
+        task.index,
+        timeout.as_nanos()
+    ))
+}
+
+/// Explains why a var is missing if YAML 1.1 reads its key as another value.
+fn explain_changed_key(problem: &mut Problem, vars: &BTreeMap<String, Raw>) {
+    if let Some(name) = missing_var(problem)
+        && let Some(key) = yaml11_key(name)
+        && key != name
+        && vars.contains_key(&key)
+    {
         problem.help = Some(format!(
             "the key {name} without quotes is {key} in YAML 1.1: write \"{name}\" in `vars`"
         ));
     }
 }
 
-fn artifacts(asked: &Artifacts, values: &Values) -> PathBuf {
-    let said = || {
-        values
-            .env
-            .get(ARTIFACTS)
-            .filter(|dir| !dir.is_empty())
-            .map(|dir| absolute(dir).unwrap_or_else(|_| dir.into()))
-    };
-    match asked {
-        Artifacts::Here(dir) => dir.clone(),
-        Artifacts::Else(dir) => said().unwrap_or_else(|| dir.clone()),
-    }
+fn missing_var(problem: &Problem) -> Option<&str> {
+    problem
+        .what
+        .strip_prefix("there is no var `")?
+        .strip_suffix('`')
 }

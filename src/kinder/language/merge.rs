@@ -1,40 +1,48 @@
 //! Merge keys, `<<: *name`, of YAML 1.1: they add the entries of another map, except for keys that the map has itself.
 
-use crate::workflow::file::{Node, Problem, Value};
+use crate::workflow::file::{Entry, Node, Problem, Value};
 
-/// The key.
-const MERGE: &str = "<<";
+const MERGE_KEY: &str = "<<";
 
 /// Replaces merge keys by the entries that they refer to, everywhere in a tree.
-pub(super) fn merge(node: &mut Node, problems: &mut Vec<Problem>) {
+pub(super) fn resolve_merge_keys(node: &mut Node, problems: &mut Vec<Problem>) {
     match &mut node.value {
         Value::Scalar(_) => {}
-        Value::List(items) => items.iter_mut().for_each(|item| merge(item, problems)),
+        Value::List(items) => {
+            for item in items {
+                resolve_merge_keys(item, problems);
+            }
+        }
         Value::Map(entries) => {
             for entry in entries.iter_mut() {
-                merge(&mut entry.node, problems);
+                resolve_merge_keys(&mut entry.node, problems);
             }
-            let Some(at) = entries.iter().position(|entry| entry.key == MERGE) else {
-                return;
-            };
-            let merged = entries.remove(at);
-            let maps = match merged.node.value {
-                Value::List(maps) => maps,
-                _ => vec![merged.node],
-            };
-            for map in maps {
-                let Value::Map(others) = map.value else {
-                    problems.push(Problem::at(
-                        map.place,
-                        "only a map can be merged into a map",
-                    ));
-                    continue;
-                };
-                for other in others {
-                    if !entries.iter().any(|entry| entry.key == other.key) {
-                        entries.push(other);
-                    }
-                }
+            if let Some(index) = entries.iter().position(|entry| entry.key == MERGE_KEY) {
+                let merge_entry = entries.remove(index);
+                merge_into(entries, merge_entry.node, problems);
+            }
+        }
+    }
+}
+
+/// `source` is a map, or a list of maps of which the first one with a key wins.
+fn merge_into(entries: &mut Vec<Entry>, source: Node, problems: &mut Vec<Problem>) {
+    let maps = match source.value {
+        Value::List(maps) => maps,
+        _ => vec![source],
+    };
+
+    for map in maps {
+        let Value::Map(new_entries) = map.value else {
+            problems.push(Problem::at(
+                map.place,
+                "only a map can be merged into a map",
+            ));
+            continue;
+        };
+        for new_entry in new_entries {
+            if !entries.iter().any(|entry| entry.key == new_entry.key) {
+                entries.push(new_entry);
             }
         }
     }

@@ -3,10 +3,12 @@
 
 mod decode;
 mod duration;
+mod imports;
 mod load;
 mod merge;
 mod traps;
+pub(super) mod tree;
 
-pub(super) use decode::task_limit;
-pub use duration::parse as go_duration;
+pub(super) use decode::task_timeout;
+pub use duration::go_duration;
 pub use load::{plans, plans_of_text};

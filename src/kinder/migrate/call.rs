@@ -1,4 +1,4 @@
-//! A task's call of kinder, split into words and flags.
+//! A task's call of kinder, split into flags and other arguments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,10 +16,10 @@ const SWITCHES: [&str; 8] = [
     "single-node",
 ];
 
-/// `kinder WORD… --FLAG=VALUE… -- REST…`.
+/// `kinder POSITIONAL… --FLAG=VALUE… -- REST…`.
 #[derive(Debug, Default)]
 pub(super) struct Call {
-    pub(super) words: Vec<String>,
+    pub(super) positionals: Vec<String>,
     flags: BTreeMap<String, String>,
     pub(super) dropped_flags: BTreeSet<DroppedFlag>,
     pub(super) rest: Vec<String>,
@@ -64,14 +64,13 @@ impl Call {
                     None => call.add_flag(flag, args.next().unwrap_or_default()),
                 }
             } else if let Some(level) = arg.strip_prefix("-v") {
-                let level = if level.is_empty() {
-                    args.next().unwrap_or_default()
-                } else {
-                    level.to_owned()
+                let level = match level {
+                    "" => args.next().unwrap_or_default(),
+                    _ => level.to_owned(),
                 };
                 call.add_flag("kubeadm-verbosity", level);
             } else {
-                call.words.push(arg);
+                call.positionals.push(arg);
             }
         }
         Some(call)
@@ -81,17 +80,27 @@ impl Call {
         let is_above_zero = value.contains(|digit| matches!(digit, '1'..='9'));
         match name {
             "loglevel" => {}
-            "kubeadm-verbosity" => self.dropped_flags.extend([DroppedFlag::KubeadmVerbosity]),
+            "kubeadm-verbosity" => {
+                self.dropped_flags.insert(DroppedFlag::KubeadmVerbosity);
+            }
             // a step always waits, so it cannot replace a call with `--wait=0`
-            "wait" if is_above_zero => self.dropped_flags.extend([DroppedFlag::Wait]),
-            _ => self.flags.extend([(name.to_owned(), value)]),
+            "wait" if is_above_zero => {
+                self.dropped_flags.insert(DroppedFlag::Wait);
+            }
+            _ => {
+                self.flags.insert(name.to_owned(), value);
+            }
         }
     }
 
-    /// Its first two words, such as `do` and `kubeadm-init`.
+    /// Its first two arguments, such as `do` and `kubeadm-init`.
     pub(super) fn subcommand(&self) -> (&str, &str) {
-        let word = |index: usize| self.words.get(index).map_or("", String::as_str);
-        (word(0), word(1))
+        (self.positional(0), self.positional(1))
+    }
+
+    /// Empty if there are not so many.
+    fn positional(&self, index: usize) -> &str {
+        self.positionals.get(index).map_or("", String::as_str)
     }
 
     pub(super) fn flag(&self, name: &str) -> Option<&str> {

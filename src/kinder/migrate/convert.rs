@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::equivalence;
-use super::files::{self, File};
+use super::files::{self, SourceFile};
 use super::layout::Layout;
 use super::steps::{self, Steps};
 use super::writer::write_workflow;
@@ -15,7 +15,6 @@ use crate::workflow::{ARTIFACTS, Labels, Problems};
 /// A workflow in version 2.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Migration {
-    /// Its text.
     pub text: String,
     /// How it differs from the file: commands that stayed, what steps do in another way, comments that are lost.
     pub notes: Vec<String>,
@@ -25,6 +24,7 @@ pub struct Migration {
 ///
 /// # Errors
 /// What is wrong with the file, or with the text that was made of it.
+// RENAME: migrate_workflow
 pub fn migrate(path: &Path, request: &Request) -> Result<Option<Migration>, Problems> {
     // the text depends neither on what a label stands for, nor on where artifacts go
     let labels = Labels::new(|_| Ok("v1.0.0".into()));
@@ -36,21 +36,21 @@ pub fn migrate(path: &Path, request: &Request) -> Result<Option<Migration>, Prob
 
     let text = read(path)?;
     let planned = plans_of_text(path, &text, &request)?;
-    if planned
+    let is_version_2 = planned
         .plans
         .iter()
-        .all(|plan| plan.language == Language::V2)
-    {
+        .all(|plan| plan.language == Language::V2);
+    if is_version_2 {
         return Ok(None);
     }
 
     let original = Original {
         path,
-        file: files::load(path, text)?,
+        file: files::load_with_imports(path, text)?,
         planned,
         request,
     };
-    let problems = match original.convert(Layout::Kept) {
+    let problems = match original.convert(Layout::Preserved) {
         Ok(migration) => return Ok(Some(migration)),
         Err(problems) => problems,
     };
@@ -68,7 +68,7 @@ pub fn migrate(path: &Path, request: &Request) -> Result<Option<Migration>, Prob
 /// The workflow of version 1.
 struct Original<'a> {
     path: &'a Path,
-    file: File,
+    file: SourceFile,
     planned: Loaded,
     request: Request,
 }
@@ -77,7 +77,7 @@ impl Original<'_> {
     /// With joinder's steps if they can replace kinder's commands, else with the commands.
     fn convert(&self, layout: Layout) -> Result<Migration, Problems> {
         let commands = self.file.commands();
-        let reason = match steps::recognise(&commands) {
+        let reason = match steps::convert_commands(&commands) {
             Ok(steps) => match self.write_checked(steps, layout) {
                 Ok(migration) => return Ok(migration),
                 Err(problems) => problems.first().replace('\n', " "),
@@ -96,7 +96,7 @@ impl Original<'_> {
 
     fn write_checked(&self, steps: Steps, layout: Layout) -> Result<Migration, Problems> {
         let text = write_workflow(&self.file, &steps, layout);
-        equivalence::check(&self.planned, &text, self.path, &self.request)?;
+        equivalence::check_same_meaning(&self.planned, &text, self.path, &self.request)?;
         Ok(Migration {
             text,
             notes: steps.notes,

@@ -14,7 +14,7 @@ const ARTIFACTS_VARIABLE: &str = "ARTIFACTS";
 ///
 /// # Errors
 /// What is wrong with the text, or the first difference.
-pub(super) fn check(
+pub(super) fn check_same_meaning(
     old: &Loaded,
     text: &str,
     path: &Path,
@@ -28,13 +28,15 @@ pub(super) fn check(
         .iter()
         .zip(&new.plans)
         .find_map(|(old, new)| plan_difference(old, new));
-    let in_vars = (old.vars != new.vars).then(|| "its vars".to_owned());
-    match in_plans.or(in_vars) {
-        Some(what) => Err(Problem::of(format!("{name}: {what} would change")).into()),
-        None => Ok(()),
-    }
+    let difference = match in_plans {
+        Some(difference) => difference,
+        None if old.vars != new.vars => "its vars".to_owned(),
+        None => return Ok(()),
+    };
+    Err(Problem::of(format!("{name}: {difference} would change")).into())
 }
 
+/// Names the first thing that differs, for the user.
 fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
     let differences = [
         ("its summary", old.summary != new.summary),
@@ -44,8 +46,8 @@ fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
         ),
         ("its environment", environment(old) != environment(new)),
     ];
-    if let Some(what) = first_difference(&differences) {
-        return Some(what.to_owned());
+    if let Some(difference) = first_difference(&differences) {
+        return Some(difference.to_owned());
     }
 
     // a file that sets the artifacts folder itself has that text in its commands
@@ -55,8 +57,8 @@ fn plan_difference(old: &Plan, new: &Plan) -> Option<String> {
         .find(|(name, _)| name == ARTIFACTS_VARIABLE)
         .map_or(ARTIFACTS, |(_, folder)| folder);
     for (old, new) in old.tasks.iter().zip(&new.tasks) {
-        if let Some(what) = task_difference(old, new, artifacts) {
-            return Some(format!("task {:?}: {what}", new.name));
+        if let Some(difference) = task_difference(old, new, artifacts) {
+            return Some(format!("task {:?}: {difference}", new.name));
         }
     }
     None
@@ -103,9 +105,10 @@ fn command_difference(old: &Cmd, new: &Cmd, artifacts: &str) -> Option<&'static 
     ])
 }
 
+/// The first description whose condition holds.
 fn first_difference(differences: &[(&'static str, bool)]) -> Option<&'static str> {
     differences
         .iter()
         .find(|(_, differs)| *differs)
-        .map(|(what, _)| *what)
+        .map(|(difference, _)| *difference)
 }

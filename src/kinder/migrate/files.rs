@@ -2,16 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::workflow::file::{
-    Dialect, Node, Problem, Problems, Sources, Style, Text, Value, read, yaml11_text,
-};
+use crate::kinder::language::tree::{find_value, list_items, scalar_text};
+use crate::workflow::file::{Dialect, Node, Problem, Problems, Sources, Value, read};
 
-pub(super) struct File {
+pub(super) struct SourceFile {
     path: PathBuf,
     pub(super) text: String,
     pub(super) root: Node,
     /// For each task, the file that it imports.
-    pub(super) imports: Vec<Option<File>>,
+    pub(super) imports: Vec<Option<SourceFile>>,
 }
 
 /// The command of a task, with its templates unexpanded.
@@ -24,10 +23,11 @@ pub(super) struct Command {
 }
 
 /// Reads a workflow that has been planned, so that its imports form no circle.
-pub(super) fn load(path: &Path, text: String) -> Result<File, Problems> {
-    let (mut sources, mut problems) = (Sources::default(), Vec::new());
+pub(super) fn load_with_imports(path: &Path, text: String) -> Result<SourceFile, Problems> {
+    let mut sources = Sources::default();
+    let mut problems = Vec::new();
 
-    match File::parse(path, text, &mut sources, &mut problems) {
+    match SourceFile::parse(path, text, &mut sources, &mut problems) {
         Ok(file) if problems.is_empty() => return Ok(file),
         Ok(_) => {}
         Err(problem) => problems.push(problem),
@@ -35,7 +35,7 @@ pub(super) fn load(path: &Path, text: String) -> Result<File, Problems> {
     Err(Problems::new(sources, problems, false))
 }
 
-impl File {
+impl SourceFile {
     fn parse(
         path: &Path,
         text: String,
@@ -55,13 +55,10 @@ impl File {
                 continue;
             }
             let target = path.parent().unwrap_or(Path::new("")).join(import);
-            imports.push(Some(Self::parse(
-                &target,
-                read(&target)?,
-                sources,
-                problems,
-            )?));
+            let imported = Self::parse(&target, read(&target)?, sources, problems)?;
+            imports.push(Some(imported));
         }
+
         Ok(Self {
             path: path.to_owned(),
             text,
@@ -84,7 +81,7 @@ impl File {
         for (task, import) in list_items(&self.root, "tasks").iter().zip(&self.imports) {
             match import {
                 Some(file) => commands.extend(file.commands()),
-                None => commands.push(Command::of(task)),
+                None => commands.push(Command::from_task(task)),
             }
         }
         commands
@@ -92,7 +89,7 @@ impl File {
 }
 
 impl Command {
-    fn of(task: &Node) -> Self {
+    fn from_task(task: &Node) -> Self {
         let args = list_items(task, "args").iter().map(node_text).collect();
         Self {
             program: text_value(task, "cmd"),
@@ -122,38 +119,14 @@ fn refuse_merge_keys(node: &Node, problems: &mut Vec<Problem>) {
     }
 }
 
-/// The value of a key, which kinder accepts in upper and lower case.
-pub(super) fn value<'a>(map: &'a Node, key: &str) -> Option<&'a Node> {
-    map.entries()
-        .iter()
-        .find(|entry| entry.key.eq_ignore_ascii_case(key))
-        .map(|entry| &entry.node)
-}
-
 /// The text of a key; empty if it is missing.
 pub(super) fn text_value(map: &Node, key: &str) -> String {
-    value(map, key).map(node_text).unwrap_or_default()
-}
-
-fn list_items<'a>(map: &'a Node, key: &str) -> &'a [Node] {
-    match value(map, key).map(|node| &node.value) {
-        Some(Value::List(items)) => items,
-        _ => &[],
-    }
+    find_value(map, key).map(node_text).unwrap_or_default()
 }
 
 fn node_text(node: &Node) -> String {
     match &node.value {
         Value::Scalar(scalar) => scalar_text(scalar),
         Value::List(_) | Value::Map(_) => String::new(),
-    }
-}
-
-/// The text that kinder reads: an unquoted `yes` is `true`.
-pub(super) fn scalar_text(scalar: &Text) -> String {
-    if scalar.style == Style::Plain {
-        yaml11_text(&scalar.text)
-    } else {
-        scalar.text.clone()
     }
 }

@@ -3,14 +3,14 @@
 use std::ops::Range;
 
 use super::comments::{column, comment_lines, comments_above, line_start, split_trailing_comments};
-use super::files::File;
+use super::files::SourceFile;
 use crate::workflow::file::{Entry, Node, Value};
 
 /// How much of a file's text stays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Layout {
     /// Its lines and comments.
-    Kept,
+    Preserved,
     /// Nothing: it is written from its tree. That also works for values that stand elsewhere, such as those of aliases.
     Rewritten,
 }
@@ -45,11 +45,11 @@ pub(super) struct List<'a> {
 }
 
 /// The comment lines above a file's first key.
-pub(super) fn header_comments(file: &File) -> Vec<String> {
+pub(super) fn header_comments(file: &SourceFile) -> Vec<String> {
     comments_above(&file.text, 0, first_byte(&file.root))
 }
 
-pub(super) fn top_fields(file: &File, layout: Layout) -> Vec<Field<'_>> {
+pub(super) fn top_fields(file: &SourceFile, layout: Layout) -> Vec<Field<'_>> {
     map_fields(
         &file.text,
         &file.root,
@@ -59,6 +59,18 @@ pub(super) fn top_fields(file: &File, layout: Layout) -> Vec<Field<'_>> {
 }
 
 impl<'a> Field<'a> {
+    /// A field that is written from the tree alone.
+    fn without_lines(source: &'a str, entry: &'a Entry, layout: Layout) -> Self {
+        Self {
+            source,
+            entry,
+            comments: Vec::new(),
+            range: 0..0,
+            keeps_lines: false,
+            layout,
+        }
+    }
+
     pub(super) fn has_key(&self, key: &str) -> bool {
         self.entry.key.eq_ignore_ascii_case(key)
     }
@@ -67,12 +79,17 @@ impl<'a> Field<'a> {
     pub(super) fn comment_after_key(&self) -> Option<String> {
         let line = self.text_from(self.entry.at.end).lines().next()?;
         let comment = line.trim_start_matches([':', ' ', '\t']).trim_end();
-        comment.starts_with('#').then(|| comment.to_owned())
+        if comment.starts_with('#') {
+            Some(comment.to_owned())
+        } else {
+            None
+        }
     }
 
     /// The comment on the line of its scalar value.
     pub(super) fn comment_after_value(&self) -> Option<String> {
-        comment_lines(self.text_from(self.entry.node.place.end).lines().take(1)).pop()
+        let rest_of_line = self.text_from(self.entry.node.place.end).lines().take(1);
+        comment_lines(rest_of_line).pop()
     }
 
     /// The comment lines below its key.
@@ -107,7 +124,7 @@ impl<'a> Field<'a> {
             return List::default();
         };
         let is_in_brackets = self.source[self.entry.node.place.start..].starts_with('[');
-        if self.layout == Layout::Kept && !is_in_brackets {
+        if self.layout == Layout::Preserved && !is_in_brackets {
             return block_list(self.source, nodes, self.range.clone());
         }
 
@@ -132,15 +149,11 @@ fn map_fields<'a>(
     layout: Layout,
 ) -> Vec<Field<'a>> {
     if layout == Layout::Rewritten || source[map.place.start..].starts_with('{') {
-        let field = |entry| Field {
-            source,
-            entry,
-            comments: Vec::new(),
-            range: 0..0,
-            keeps_lines: false,
-            layout,
-        };
-        return map.entries().iter().map(field).collect();
+        return map
+            .entries()
+            .iter()
+            .map(|entry| Field::without_lines(source, entry, layout))
+            .collect();
     }
 
     // entries that an alias has copied stand elsewhere
@@ -156,13 +169,13 @@ fn map_fields<'a>(
     for (index, entry) in entries.iter().enumerate() {
         let start = entry.at.start;
         let (end, next_comments) = match entries.get(index + 1) {
-            Some(next) => split_trailing_comments(
-                source,
-                start..line_start(source, next.at.start).max(start),
-                column(source, start),
-            ),
+            Some(next) => {
+                let next_line = line_start(source, next.at.start).max(start);
+                split_trailing_comments(source, start..next_line, column(source, start))
+            }
             None => (range.end, Vec::new()),
         };
+
         fields.push(Field {
             source,
             entry,
@@ -185,27 +198,24 @@ fn block_list<'a>(source: &'a str, nodes: &'a [Node], range: Range<usize>) -> Li
         .unwrap_or_default();
 
     for (index, node) in nodes.iter().enumerate() {
-        let (dash, start) = (dash_before(source, node), first_byte(node));
-        let next_item = nodes.get(index + 1).map_or(range.end, |next| {
-            line_start(source, dash_before(source, next))
-        });
+        let dash = dash_before(source, node);
+        let start = first_byte(node);
+        let next_item = match nodes.get(index + 1) {
+            Some(next) => line_start(source, dash_before(source, next)),
+            None => range.end,
+        };
         let (end, next_comments) =
             split_trailing_comments(source, start..next_item, column(source, dash));
 
         // the first item has its other comment lines already
         let max_lines = if index == 0 { 1 } else { usize::MAX };
-        comments.extend(comment_lines(
-            source
-                .get(dash + 1..start)
-                .unwrap_or_default()
-                .lines()
-                .take(max_lines),
-        ));
+        let after_dash = source.get(dash + 1..start).unwrap_or_default();
+        comments.extend(comment_lines(after_dash.lines().take(max_lines)));
 
         items.push(Item {
             node,
             comments,
-            fields: map_fields(source, node, start..end, Layout::Kept),
+            fields: map_fields(source, node, start..end, Layout::Preserved),
         });
         comments = next_comments;
     }

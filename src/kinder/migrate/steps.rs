@@ -29,7 +29,7 @@ pub(super) struct Steps {
 }
 
 impl Steps {
-    pub(super) fn of_task(&self, index: usize) -> Option<&str> {
+    pub(super) fn step_for_task(&self, index: usize) -> Option<&str> {
         self.tasks.get(index)?.as_deref()
     }
 }
@@ -54,12 +54,13 @@ pub(super) enum Obstacle {
     #[error("--only-node names the node {0}")]
     Node(String),
     #[error("{0} takes its paths from a folder of its own")]
-    OwnFolder(String),
+    HasDir(String),
     #[error("{0} has the wrong number of arguments")]
     Arguments(&'static str),
 }
 
-pub(super) fn recognise(commands: &[Command]) -> Result<Steps, Obstacle> {
+/// The steps for the commands of all tasks, or why they must stay commands.
+pub(super) fn convert_commands(commands: &[Command]) -> Result<Steps, Obstacle> {
     let parsed: Vec<Option<Call>> = commands.iter().map(Call::parse).collect();
     let calls: Vec<&Call> = parsed.iter().flatten().collect();
     let create = find_create(&calls)?;
@@ -72,25 +73,28 @@ pub(super) fn recognise(commands: &[Command]) -> Result<Steps, Obstacle> {
         }
     }
 
-    let position = |subcommand| {
-        calls
-            .iter()
-            .position(|call| call.subcommand() == subcommand)
-    };
-    if Some(position(INIT).ok_or(Obstacle::NoInit)?) < position(CREATE) {
+    let init_position = find_position(&calls, INIT).ok_or(Obstacle::NoInit)?;
+    if find_position(&calls, CREATE).is_some_and(|create_position| init_position < create_position)
+    {
         return Err(Obstacle::InitBeforeCreate);
     }
 
     let mut cluster = cluster_keys(create);
-    if position(JOIN).is_some() {
+    if find_position(&calls, JOIN).is_some() {
         // kinder's default; joinder's is by file
         cluster.push("discovery: token".into());
     }
     Ok(Steps {
         cluster,
         tasks,
-        notes: notes(&calls),
+        notes: describe_differences(&calls),
     })
+}
+
+fn find_position(calls: &[&Call], subcommand: (&str, &str)) -> Option<usize> {
+    calls
+        .iter()
+        .position(|call| call.subcommand() == subcommand)
 }
 
 fn find_create<'a>(calls: &[&'a Call]) -> Result<&'a Call, Obstacle> {
@@ -105,28 +109,22 @@ fn find_create<'a>(calls: &[&'a Call]) -> Result<&'a Call, Obstacle> {
 
 fn cluster_keys(create: &Call) -> Vec<String> {
     let mut keys = vec![format!("name: {}", quoted(create.cluster_name()))];
-    keys.extend(
-        create
-            .flag("image")
-            .map(|image| format!("image: {}", quoted(image))),
-    );
-    keys.extend(
-        create
-            .flag("control-plane-nodes")
-            .map(|count| format!("controlPlanes: {}", number_or_text(count))),
-    );
-    keys.extend(
-        create
-            .flag("worker-nodes")
-            .map(|count| format!("workers: {}", number_or_text(count))),
-    );
+    if let Some(image) = create.flag("image") {
+        keys.push(format!("image: {}", quoted(image)));
+    }
+    if let Some(count) = create.flag("control-plane-nodes") {
+        keys.push(format!("controlPlanes: {}", number_or_text(count)));
+    }
+    if let Some(count) = create.flag("worker-nodes") {
+        keys.push(format!("workers: {}", number_or_text(count)));
+    }
     if create.flag("external-load-balancer") == Some("true") {
         keys.push("loadBalancer: true".into());
     }
     keys
 }
 
-fn notes(calls: &[&Call]) -> Vec<String> {
+fn describe_differences(calls: &[&Call]) -> Vec<String> {
     let mut notes = Vec::new();
 
     let mut kubeadm_calls = calls
@@ -147,32 +145,15 @@ fn notes(calls: &[&Call]) -> Vec<String> {
 
 /// The step for a call; `None` if it does not change the cluster, and can stay a command.
 fn convert_call(call: &Call, cluster: &str) -> Result<Option<String>, Obstacle> {
-    let (step, supported_flags): (_, &[&str]) = match call.subcommand() {
-        CREATE => (
-            "create: {}".to_owned(),
-            &[
-                "image",
-                "control-plane-nodes",
-                "worker-nodes",
-                "external-load-balancer",
-            ],
-        ),
-        INIT => ("init: {}".to_owned(), &["copy-certs"]),
-        JOIN => (
-            join_step(call)?,
-            &["copy-certs", "only-node", "discovery-mode"],
-        ),
-        RESET => (
-            format!(
-                "reset: {{nodes: {}}}",
-                only_node(call)?.as_deref().unwrap_or("all")
-            ),
-            &["only-node"],
-        ),
-        ("exec", _) => (exec_step(call)?, &[]),
-        ("cp", _) => (copy_step(call)?, &[]),
-        EXPORT => (export_step(call)?, &[]),
-        DELETE => ("delete: {}".to_owned(), &[]),
+    let step = match call.subcommand() {
+        CREATE => "create: {}".to_owned(),
+        INIT => "init: {}".to_owned(),
+        JOIN => join_step(call)?,
+        RESET => reset_step(call)?,
+        ("exec", _) => exec_step(call)?,
+        ("cp", _) => copy_step(call)?,
+        EXPORT => export_step(call)?,
+        DELETE => "delete: {}".to_owned(),
         (
             "do",
             action @ ("kubeadm-upgrade" | "setup-external-ca" | "copy-certs" | "loadbalancer"),
@@ -181,11 +162,28 @@ fn convert_call(call: &Call, cluster: &str) -> Result<Option<String>, Obstacle> 
         }
         _ => return Ok(None),
     };
-    check_flags(call, cluster, supported_flags)?;
+
+    check_flags(call, cluster)?;
     Ok(Some(step))
 }
 
-fn check_flags(call: &Call, cluster: &str, supported: &[&str]) -> Result<(), Obstacle> {
+/// The flags, other than `--name`, that the call's step can express.
+fn supported_flags(call: &Call) -> &'static [&'static str] {
+    match call.subcommand() {
+        CREATE => &[
+            "image",
+            "control-plane-nodes",
+            "worker-nodes",
+            "external-load-balancer",
+        ],
+        INIT => &["copy-certs"],
+        JOIN => &["copy-certs", "only-node", "discovery-mode"],
+        RESET => &["only-node"],
+        _ => &[],
+    }
+}
+
+fn check_flags(call: &Call, cluster: &str) -> Result<(), Obstacle> {
     let (first, second) = call.subcommand();
     let command = format!("{first} {second}");
     if call.cluster_name() != cluster {
@@ -195,7 +193,7 @@ fn check_flags(call: &Call, cluster: &str, supported: &[&str]) -> Result<(), Obs
         });
     }
 
-    let flag = if let Some(flag) = call.unsupported_flag(supported) {
+    let flag = if let Some(flag) = call.unsupported_flag(supported_flags(call)) {
         flag.to_owned()
     } else if let Some(mode) = call.flag("discovery-mode").filter(|mode| *mode != "token") {
         format!("discovery-mode={mode}")
@@ -209,17 +207,22 @@ fn check_flags(call: &Call, cluster: &str, supported: &[&str]) -> Result<(), Obs
 
 fn join_step(call: &Call) -> Result<String, Obstacle> {
     // kinder joins one node after the other, and does not mind if none is left
-    Ok(match only_node(call)? {
+    Ok(match only_node_selector(call)? {
         Some(node) => format!("join: {{nodes: {node}, order: serial}}"),
         None => "join: {order: serial, allowEmpty: true}".to_owned(),
     })
 }
 
+fn reset_step(call: &Call) -> Result<String, Obstacle> {
+    let nodes = only_node_selector(call)?.unwrap_or_else(|| "all".to_owned());
+    Ok(format!("reset: {{nodes: {nodes}}}"))
+}
+
 fn exec_step(call: &Call) -> Result<String, Obstacle> {
-    let [_, node, command @ ..] = call.words.as_slice() else {
+    let [_, node, command @ ..] = call.positionals.as_slice() else {
         return Err(Obstacle::Arguments("exec"));
     };
-    let nodes = selector(node).unwrap_or_else(|| node.clone());
+    let nodes = node_selector(node).unwrap_or_else(|| node.clone());
     Ok(format!(
         "exec: {{nodes: {}, command: {}}}",
         quoted_in_flow(&nodes),
@@ -228,8 +231,8 @@ fn exec_step(call: &Call) -> Result<String, Obstacle> {
 }
 
 fn copy_step(call: &Call) -> Result<String, Obstacle> {
-    refuse_own_folder(call)?;
-    let [_, from, to] = call.words.as_slice() else {
+    refuse_dir(call)?;
+    let [_, from, to] = call.positionals.as_slice() else {
         return Err(Obstacle::Arguments("cp"));
     };
     Ok(format!(
@@ -240,8 +243,8 @@ fn copy_step(call: &Call) -> Result<String, Obstacle> {
 }
 
 fn export_step(call: &Call) -> Result<String, Obstacle> {
-    refuse_own_folder(call)?;
-    Ok(match call.words.as_slice() {
+    refuse_dir(call)?;
+    Ok(match call.positionals.as_slice() {
         [_, _, dir] if !is_artifacts_folder(dir) => {
             format!("export: {{to: {}}}", quoted_in_flow(dir))
         }
@@ -250,34 +253,34 @@ fn export_step(call: &Call) -> Result<String, Obstacle> {
 }
 
 /// Steps have no `dir`, so relative paths would mean other files.
-fn refuse_own_folder(call: &Call) -> Result<(), Obstacle> {
+fn refuse_dir(call: &Call) -> Result<(), Obstacle> {
     if call.has_dir {
-        Err(Obstacle::OwnFolder(call.subcommand().0.to_owned()))
+        Err(Obstacle::HasDir(call.subcommand().0.to_owned()))
     } else {
         Ok(())
     }
 }
 
-/// The selector for `--only-node`.
-fn only_node(call: &Call) -> Result<Option<String>, Obstacle> {
+fn only_node_selector(call: &Call) -> Result<Option<String>, Obstacle> {
     let Some(node) = call.flag("only-node") else {
         return Ok(None);
     };
-    selector(node)
+    node_selector(node)
         .map(Some)
         .ok_or_else(|| Obstacle::Node(node.to_owned()))
 }
 
 /// `cp2` for a container whose name is `control-plane-2`, or ends with `-control-plane-2`.
-fn selector(container: &str) -> Option<String> {
+fn node_selector(container: &str) -> Option<String> {
     let (name, number) = container.rsplit_once('-')?;
     let number: u8 = number.parse().ok()?;
 
-    let has_role = |role: &str| name == role || name.ends_with(&format!("-{role}"));
-    let (_, prefix) = [("control-plane", "cp"), ("worker", "worker")]
-        .into_iter()
-        .find(|(role, _)| has_role(role))?;
-    Some(format!("{prefix}{number}"))
+    for (role, prefix) in [("control-plane", "cp"), ("worker", "worker")] {
+        if name == role || name.ends_with(&format!("-{role}")) {
+            return Some(format!("{prefix}{number}"));
+        }
+    }
+    None
 }
 
 fn is_artifacts_folder(text: &str) -> bool {
@@ -300,8 +303,8 @@ mod tests {
         }
     }
 
-    fn recognise_lines(lines: &[&str]) -> Result<Steps, Obstacle> {
-        recognise(&lines.iter().map(|line| kinder(line)).collect::<Vec<_>>())
+    fn convert_lines(lines: &[&str]) -> Result<Steps, Obstacle> {
+        convert_commands(&lines.iter().map(|line| kinder(line)).collect::<Vec<_>>())
     }
 
     #[test]
@@ -350,16 +353,16 @@ mod tests {
             ("delete cluster --name=x", Some("delete: {}")),
         ];
 
-        let steps = recognise_lines(&table.map(|(line, _)| line)).expect("all have steps");
+        let steps = convert_lines(&table.map(|(line, _)| line)).expect("all have steps");
 
         for (index, (line, expected)) in table.into_iter().enumerate() {
-            assert_eq!(steps.of_task(index), expected, "{line}");
+            assert_eq!(steps.step_for_task(index), expected, "{line}");
         }
     }
 
     #[test]
     fn what_steps_do_in_another_way_is_noted() {
-        let steps = recognise_lines(&[
+        let steps = convert_lines(&[
             "create cluster",
             "do kubeadm-init -v 6 --wait=10m",
             "do kubeadm-join",
@@ -373,7 +376,7 @@ mod tests {
         }
         assert_eq!(steps.cluster, ["name: kind", "discovery: token"]);
 
-        let steps = recognise_lines(&[
+        let steps = convert_lines(&[
             "create cluster",
             "do kubeadm-init --copy-certs=auto --loglevel=debug",
         ])
@@ -384,7 +387,8 @@ mod tests {
 
     #[test]
     fn one_command_without_a_step_keeps_all() {
-        let (create, init) = ("create cluster", "do kubeadm-init");
+        let create = "create cluster";
+        let init = "do kubeadm-init";
         let table: [(&[&str], &str); 10] = [
             (
                 &[create, init, "do kubeadm-join --discovery-mode=file"],
@@ -413,7 +417,7 @@ mod tests {
             (&[init, create], "comes before"),
         ];
         for (lines, expected) in table {
-            let obstacle = recognise_lines(lines).expect_err(expected).to_string();
+            let obstacle = convert_lines(lines).expect_err(expected).to_string();
             assert!(obstacle.contains(expected), "{lines:?}: {obstacle}");
         }
     }

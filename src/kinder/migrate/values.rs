@@ -4,16 +4,16 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::comments::column;
-use super::files::scalar_text;
 use super::layout::Field;
 use super::quote::{escape_templates, quoted, quoted_in_flow};
-use crate::kinder::language::task_limit;
+use crate::kinder::language::task_timeout;
+use crate::kinder::language::tree::scalar_text;
 use crate::workflow::Span;
 use crate::workflow::file::{Node, Plain, Style, Text, Value, plain};
 
 /// What a value is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum ValueKind {
     /// A text whose templates both versions expand.
     Template,
     /// A text whose templates only version 2 would expand.
@@ -24,7 +24,7 @@ pub(super) enum Kind {
 }
 
 /// The lines of a field under the name `key`, without indentation.
-pub(super) fn write_field(field: &Field<'_>, key: &str, kind: Kind) -> String {
+pub(super) fn write_field(field: &Field<'_>, key: &str, kind: ValueKind) -> String {
     let entry = field.entry;
     // blank lines at the end of a block scalar would be lost
     let ends_with_blank_line =
@@ -42,27 +42,32 @@ pub(super) fn write_field(field: &Field<'_>, key: &str, kind: Kind) -> String {
         kind,
         edits: Vec::new(),
     };
-    if field.source[entry.at.start..entry.at.end].trim_matches(['"', '\'']) != key {
-        editor.replace(entry.at.start..entry.at.end, quoted(key));
+    let key_range = entry.at.start..entry.at.end;
+    let written_key = field.source[key_range.clone()].trim_matches(['"', '\'']);
+    if written_key != key {
+        editor.replace(key_range, quoted(key));
     }
     editor.edit_value(&entry.node, entry.at.end);
 
-    dedent(
-        &editor.apply(field.range.clone()),
-        column(field.source, field.range.start),
-    )
+    let edited = editor.apply(field.range.clone());
+    dedent(&edited, column(field.source, field.range.start))
 }
 
 /// Collects changes to the text of a file.
 struct Editor<'a> {
     source: &'a str,
-    kind: Kind,
-    edits: Vec<(Range<usize>, String)>,
+    kind: ValueKind,
+    edits: Vec<Edit>,
+}
+
+struct Edit {
+    range: Range<usize>,
+    replacement: String,
 }
 
 impl Editor<'_> {
-    fn replace(&mut self, range: Range<usize>, text: String) {
-        self.edits.push((range, text));
+    fn replace(&mut self, range: Range<usize>, replacement: String) {
+        self.edits.push(Edit { range, replacement });
     }
 
     /// `key_end`: where the value's key ends, or where its list item begins.
@@ -79,7 +84,8 @@ impl Editor<'_> {
     }
 
     fn edit_scalar(&mut self, node: &Node, scalar: &Text, key_end: usize) {
-        let (start, end) = (node.place.start, node.place.end);
+        let start = node.place.start;
+        let end = node.place.end;
         let written = &self.source[start..end];
         let is_alias = written.starts_with('*');
         if is_alias {
@@ -102,9 +108,9 @@ impl Editor<'_> {
             }
         } else if let Some(before_tag) = self.source[..start].trim_end().strip_suffix("!!str") {
             self.replace(before_tag.len()..end, quoted(&scalar.text));
-        } else if self.kind == Kind::Timeout && differs {
+        } else if self.kind == ValueKind::Timeout && differs {
             self.replace(start..end, converted);
-        } else if self.kind == Kind::Literal {
+        } else if self.kind == ValueKind::Literal {
             self.escape_templates(start, scalar);
         }
     }
@@ -129,15 +135,15 @@ impl Editor<'_> {
 
     /// The text in `range`, with the changes that lie in it.
     fn apply(mut self, range: Range<usize>) -> String {
-        self.edits.sort_by_key(|(replaced, _)| replaced.start);
+        self.edits.sort_by_key(|edit| edit.range.start);
 
         let mut text = String::new();
         let mut position = range.start;
-        for (replaced, replacement) in &self.edits {
-            if replaced.start >= position && replaced.end <= range.end {
-                text += &self.source[position..replaced.start];
-                text += replacement;
-                position = replaced.end;
+        for edit in &self.edits {
+            if edit.range.start >= position && edit.range.end <= range.end {
+                text += &self.source[position..edit.range.start];
+                text += &edit.replacement;
+                position = edit.range.end;
             }
         }
         text + &self.source[position..range.end]
@@ -145,37 +151,37 @@ impl Editor<'_> {
 }
 
 /// Does version 2 read the scalar as version 1 does?
-fn means_the_same(node: &Node, scalar: &Text, kind: Kind) -> bool {
+fn means_the_same(node: &Node, scalar: &Text, kind: ValueKind) -> bool {
     match kind {
-        Kind::Template => {
+        ValueKind::Template => {
             scalar.style != Style::Plain
                 || (scalar_text(scalar) == scalar.text && plain(&scalar.text) != Plain::Null)
         }
-        Kind::Literal => {
-            !scalar.text.contains("{{") && means_the_same(node, scalar, Kind::Template)
+        ValueKind::Literal => {
+            !scalar.text.contains("{{") && means_the_same(node, scalar, ValueKind::Template)
         }
-        Kind::Boolean => matches!(
+        ValueKind::Boolean => matches!(
             scalar.text.as_str(),
             "true" | "True" | "TRUE" | "false" | "False" | "FALSE"
         ),
-        Kind::Timeout => scalar
+        ValueKind::Timeout => scalar
             .text
             .parse::<Span>()
-            .is_ok_and(|span| span.0 == task_limit(node)),
-        Kind::Version => false,
+            .is_ok_and(|span| span.0 == task_timeout(node)),
+        ValueKind::Version => false,
     }
 }
 
 /// The scalar as version 2 writes it.
-fn convert_scalar(node: &Node, scalar: &Text, kind: Kind) -> String {
+fn convert_scalar(node: &Node, scalar: &Text, kind: ValueKind) -> String {
     match kind {
-        Kind::Template => quoted(&scalar_text(scalar)),
-        Kind::Literal => quoted(&escape_templates(&scalar_text(scalar))),
-        Kind::Boolean => {
+        ValueKind::Template => quoted(&scalar_text(scalar)),
+        ValueKind::Literal => quoted(&escape_templates(&scalar_text(scalar))),
+        ValueKind::Boolean => {
             (scalar.style == Style::Plain && plain(&scalar.text) == Plain::Bool(true)).to_string()
         }
-        Kind::Timeout => write_duration(task_limit(node)),
-        Kind::Version => "2".into(),
+        ValueKind::Timeout => write_duration(task_timeout(node)),
+        ValueKind::Version => "2".into(),
     }
 }
 
@@ -198,7 +204,7 @@ fn write_duration(duration: Duration) -> String {
 }
 
 /// Writes a value from the tree alone.
-fn write_on_one_line(node: &Node, kind: Kind) -> String {
+fn write_on_one_line(node: &Node, kind: ValueKind) -> String {
     match &node.value {
         Value::Scalar(scalar)
             if scalar.style == Style::Plain && means_the_same(node, scalar, kind) =>
@@ -217,7 +223,7 @@ fn write_on_one_line(node: &Node, kind: Kind) -> String {
     }
 }
 
-fn write_list_item(node: &Node, kind: Kind) -> String {
+fn write_list_item(node: &Node, kind: ValueKind) -> String {
     match &node.value {
         Value::Scalar(scalar) => quoted_in_flow(&scalar_text(scalar)),
         Value::List(_) | Value::Map(_) => write_on_one_line(node, kind),

@@ -2,49 +2,51 @@
 
 use std::collections::BTreeSet;
 
-use super::files::{File, text_value, value};
+use super::files::{SourceFile, text_value};
 use super::layout::{Field, Item, Layout, header_comments, top_fields};
 use super::quote::{escape_templates, quoted};
 use super::steps::Steps;
-use super::values::{Kind, write_field};
+use super::values::{ValueKind, write_field};
+use crate::kinder::language::tree::find_value;
 
 /// The default of version 1. That of version 2 is longer.
 const DEFAULT_TIMEOUT: &str = "timeout: 5m\n";
 
 /// The whole text, with the notes of `steps` at its top.
-pub(super) fn write_workflow(file: &File, steps: &Steps, layout: Layout) -> String {
-    let mut text = lines(header_comments(file));
-    text += &lines(steps.notes.iter().map(|note| format!("# {note}.")));
+pub(super) fn write_workflow(file: &SourceFile, steps: &Steps, layout: Layout) -> String {
+    let mut text = join_lines(header_comments(file));
+    text += &join_lines(steps.notes.iter().map(|note| format!("# {note}.")));
 
     for field in top_fields(file, layout) {
-        for (key, kind) in [("version", Kind::Version), ("summary", Kind::Literal)] {
+        for (key, kind) in [
+            ("version", ValueKind::Version),
+            ("summary", ValueKind::Literal),
+        ] {
             if field.has_key(key) {
-                text += &lines(&field.comments);
+                text += &join_lines(&field.comments);
                 text += &write_field(&field, key, kind);
             }
         }
     }
 
     for key in ["vars", "env"] {
-        text += &section(
-            key,
-            &write_variables(file, key, layout, &mut BTreeSet::new()),
-        );
+        let variables = write_variables(file, key, layout, &mut BTreeSet::new());
+        text += &section(key, &variables);
     }
-    text += &section("cluster", &lines(&steps.cluster));
+    text += &section("cluster", &join_lines(&steps.cluster));
 
     let mut tasks = TaskWriter {
         steps,
         layout,
-        count: 0,
-        names: BTreeSet::new(),
+        written_count: 0,
+        used_names: BTreeSet::new(),
     };
     text + "tasks:\n" + &tasks.write_tasks(file)
 }
 
 /// The entries of `vars` or `env` of a file, then those of its imports. Of two with one name, the first counts.
 fn write_variables(
-    file: &File,
+    file: &SourceFile,
     key: &str,
     layout: Layout,
     defined: &mut BTreeSet<String>,
@@ -54,13 +56,13 @@ fn write_variables(
         .iter()
         .filter(|field| field.has_key(key))
     {
-        text += &lines(&map.comments);
-        text += &lines(map.comment_after_key());
+        text += &join_lines(&map.comments);
+        text += &join_lines(map.comment_after_key());
 
         for variable in map.fields() {
-            text += &lines(&variable.comments);
+            text += &join_lines(&variable.comments);
             if defined.insert(variable.entry.key.clone()) {
-                text += &write_field(&variable, &variable.entry.key, Kind::Template);
+                text += &write_field(&variable, &variable.entry.key, ValueKind::Template);
             }
         }
     }
@@ -68,7 +70,7 @@ fn write_variables(
     for import in file.imports.iter().flatten() {
         let imported = write_variables(import, key, layout, defined);
         if !imported.is_empty() {
-            text += &lines([format!("# of {}", import.name())]);
+            text += &join_lines([format!("# of {}", import.name())]);
             text += &imported;
         }
     }
@@ -78,9 +80,9 @@ fn write_variables(
 struct TaskWriter<'a> {
     steps: &'a Steps,
     layout: Layout,
-    /// The tasks of all files that are written so far, and their names.
-    count: usize,
-    names: BTreeSet<String>,
+    /// Of the tasks of all files.
+    written_count: usize,
+    used_names: BTreeSet<String>,
 }
 
 /// A key of a task in version 2.
@@ -90,29 +92,46 @@ struct TaskKey {
     text: String,
 }
 
+impl TaskKey {
+    fn added(text: String) -> Self {
+        Self {
+            comments: Vec::new(),
+            text,
+        }
+    }
+
+    /// Takes the place of a field, and keeps its comments.
+    fn replacing(field: &Field<'_>, text: String) -> Self {
+        Self {
+            comments: [field.comments.clone(), field.inner_comments()].concat(),
+            text,
+        }
+    }
+}
+
 impl TaskWriter<'_> {
-    fn write_tasks(&mut self, file: &File) -> String {
+    fn write_tasks(&mut self, file: &SourceFile) -> String {
         let Some(tasks) = top_fields(file, self.layout)
             .into_iter()
             .find(|field| field.has_key("tasks"))
         else {
             return String::new();
         };
-        let mut text = lines(&tasks.comments) + &lines(tasks.comment_after_key());
+        let mut text = join_lines(&tasks.comments) + &join_lines(tasks.comment_after_key());
 
         let list = tasks.list();
         for (task, import) in list.items.iter().zip(&file.imports) {
-            text += &lines(&task.comments);
+            text += &join_lines(&task.comments);
             text += &match import {
                 Some(imported) => self.write_import(task, imported),
                 None => self.write_task(task),
             };
         }
-        text + &lines(list.trailing_comments)
+        text + &join_lines(list.trailing_comments)
     }
 
     /// The comments of the task that imports, then the imported tasks.
-    fn write_import(&mut self, task: &Item<'_>, imported: &File) -> String {
+    fn write_import(&mut self, task: &Item<'_>, imported: &SourceFile) -> String {
         let mut comments = Vec::new();
         for field in &task.fields {
             comments.extend(field.comments.clone());
@@ -122,35 +141,29 @@ impl TaskWriter<'_> {
         comments.push(format!("# tasks of {}", imported.name()));
         comments.extend(header_comments(imported));
 
-        lines(comments) + &self.write_tasks(imported)
+        join_lines(comments) + &self.write_tasks(imported)
     }
 
     fn write_task(&mut self, task: &Item<'_>) -> String {
-        let step = self.steps.of_task(self.count);
-        self.count += 1;
+        let step = self.steps.step_for_task(self.written_count);
+        self.written_count += 1;
 
         let old_name = text_value(task.node, "name");
         let name = self.choose_name(&old_name);
 
         let mut keys = Vec::new();
         if old_name.is_empty() {
-            keys.push(TaskKey {
-                comments: Vec::new(),
-                text: format!("name: {name}\n"),
-            });
+            keys.push(TaskKey::added(format!("name: {name}\n")));
         }
         for field in &task.fields {
             if !field.has_key("name") || name == old_name {
                 keys.extend(convert_key(field, step));
             } else if !old_name.is_empty() {
-                keys.push(rename(field, &name));
+                keys.push(renamed_key(field, &name));
             }
         }
-        if value(task.node, "timeout").is_none() {
-            keys.push(TaskKey {
-                comments: Vec::new(),
-                text: DEFAULT_TIMEOUT.to_owned(),
-            });
+        if find_value(task.node, "timeout").is_none() {
+            keys.push(TaskKey::added(DEFAULT_TIMEOUT.to_owned()));
         }
         write_list_item(&keys)
     }
@@ -159,14 +172,14 @@ impl TaskWriter<'_> {
     fn choose_name(&mut self, old_name: &str) -> String {
         let one_line = old_name.trim().replace(char::is_control, " ");
         let base = if one_line.is_empty() {
-            format!("step {}", self.count)
+            format!("step {}", self.written_count)
         } else {
             one_line
         };
 
         let mut name = base.clone();
         let mut number = 1;
-        while !self.names.insert(name.clone()) {
+        while !self.used_names.insert(name.clone()) {
             number += 1;
             name = format!("{base} ({number})");
         }
@@ -174,7 +187,7 @@ impl TaskWriter<'_> {
     }
 }
 
-fn rename(field: &Field<'_>, name: &str) -> TaskKey {
+fn renamed_key(field: &Field<'_>, name: &str) -> TaskKey {
     let comment = field
         .comment_after_value()
         .map(|comment| format!("   {comment}"))
@@ -187,22 +200,17 @@ fn rename(field: &Field<'_>, name: &str) -> TaskKey {
 
 /// `step` replaces the task's command. `None` for a key that has no effect.
 fn convert_key(field: &Field<'_>, step: Option<&str>) -> Option<TaskKey> {
-    let replace_by = |text: String| TaskKey {
-        comments: [field.comments.clone(), field.inner_comments()].concat(),
-        text,
-    };
-
     let (key, kind) = match (field.entry.key.to_ascii_lowercase().as_str(), step) {
-        ("cmd", Some(step)) => return Some(replace_by(format!("{step}\n"))),
-        ("args", Some(_)) => return Some(replace_by(String::new())),
-        ("cmd", None) => ("cmd", Kind::Template),
-        ("args", None) => ("args", Kind::Template),
-        ("dir", None) => ("dir", Kind::Literal),
-        ("name", _) => ("name", Kind::Literal),
-        ("description", _) => ("description", Kind::Literal),
-        ("force", _) => ("force", Kind::Boolean),
-        ("ignoreerror", _) => ("ignoreError", Kind::Boolean),
-        ("timeout", _) => ("timeout", Kind::Timeout),
+        ("cmd", Some(step)) => return Some(TaskKey::replacing(field, format!("{step}\n"))),
+        ("args", Some(_)) => return Some(TaskKey::replacing(field, String::new())),
+        ("cmd", None) => ("cmd", ValueKind::Template),
+        ("args", None) => ("args", ValueKind::Template),
+        ("dir", None) => ("dir", ValueKind::Literal),
+        ("name", _) => ("name", ValueKind::Literal),
+        ("description", _) => ("description", ValueKind::Literal),
+        ("force", _) => ("force", ValueKind::Boolean),
+        ("ignoreerror", _) => ("ignoreError", ValueKind::Boolean),
+        ("timeout", _) => ("timeout", ValueKind::Timeout),
         _ => return None,
     };
     Some(TaskKey {
@@ -216,10 +224,10 @@ fn write_list_item(keys: &[TaskKey]) -> String {
     let mut has_dash = false;
     for key in keys {
         if has_dash {
-            text += &indent(&(lines(&key.comments) + &key.text));
+            text += &indent(&(join_lines(&key.comments) + &key.text));
             continue;
         }
-        text += &lines(&key.comments);
+        text += &join_lines(&key.comments);
         if !key.text.is_empty() {
             text += &indent(&key.text).replacen(' ', "-", 1);
             has_dash = true;
@@ -238,7 +246,7 @@ fn section(key: &str, body: &str) -> String {
 }
 
 /// Ends each line with a newline.
-fn lines(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+fn join_lines(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let mut text = String::new();
     for line in lines {
         text += line.as_ref();
@@ -248,11 +256,13 @@ fn lines(lines: impl IntoIterator<Item = impl AsRef<str>>) -> String {
 }
 
 fn indent(text: &str) -> String {
-    lines(text.lines().map(|line| {
-        if line.trim().is_empty() {
-            String::new()
-        } else {
-            format!("  {line}")
+    let mut indented = String::new();
+    for line in text.lines() {
+        if !line.trim().is_empty() {
+            indented += "  ";
+            indented += line;
         }
-    }))
+        indented.push('\n');
+    }
+    indented
 }

@@ -6,133 +6,65 @@
 
 use std::fmt::Write;
 
-use super::junit::proof;
 use crate::event::{INVARIANTS, Verdict};
-use crate::report::task_names;
-use crate::report::terminal::live_frame;
-use crate::state::{Case, CaseEnd, State};
+use crate::report::case_queries::{describe_case_counts, explain_with_samples};
+use crate::report::task_names::numbered_name;
+use crate::state::{Case, CaseEnd, Seen, State};
 use crate::sys::clock::human;
 use crate::text::markdown::{code_block, markdown};
 use crate::text::style::{one_line, plain};
 
 /// GitHub limits a job summary to 1 MiB; runs with thousands of cases are cut before that.
-const MOST: usize = 1_000_000;
+const MAX_SUMMARY_BYTES: usize = 1_000_000;
 
-/// Opens a case's group.
-pub(crate) fn opened(case: &Case) -> String {
-    format!("::group::{}\n", data(name(case)))
+pub(in crate::report) fn start_group(case: &Case) -> String {
+    format!("::group::{}\n", escape_data(case_title(case)))
 }
 
-fn name(case: &Case) -> &str {
-    if case.name.is_empty() {
-        &case.file
-    } else {
-        &case.name
-    }
-}
-
-/// Closes a case's group. Failures are printed after it, where they are not folded.
-pub(crate) fn closed(case: &Case) -> String {
-    let mut text = "::endgroup::\n".to_owned();
-    text.extend(
-        problems(case)
-            .iter()
-            .map(|problem| annotation(problem, case)),
-    );
+/// Failures are printed after the group, where they are not folded.
+pub(in crate::report) fn end_group(case: &Case) -> String {
+    let mut problems = collect_problems(case);
     if !case.left.is_empty() {
-        let text_left = format!("could not remove: {}", case.left.join("; "));
-        text += &annotation(
-            &Problem {
-                level: "error",
-                title: "left behind".into(),
-                text: text_left,
-            },
-            case,
-        );
+        problems.push(Problem {
+            level: Level::Error,
+            title: "left behind".into(),
+            message: format!("could not remove: {}", case.left.join("; ")),
+        });
+    }
+
+    let mut text = "::endgroup::\n".to_owned();
+    for problem in problems {
+        text += &problem.to_annotation(case);
     }
     text
 }
 
-/// The annotation for a run that ended before its first case.
-pub(crate) fn without_case(exit: u8) -> String {
+pub(in crate::report) fn annotate_run_without_case(exit_code: u8) -> String {
     format!(
-        "::error title=joinder::joinder ended with exit code {exit} before its first case started; see the lines below\n"
+        "::error title=joinder::joinder ended with exit code {exit_code} before its first case started; see the lines below\n"
     )
 }
 
-/// Changes `text` so that no line is a command. Anything visible before the first `::` of a line counts as text,
-/// because programs differ in what they treat as a space.
-pub(crate) fn neutral(text: &str) -> String {
-    let line = |line: &str| {
-        let line = line.replace("##[", "## [");
-        match line.find("::") {
-            Some(at) if !line[..at].contains(|c: char| c.is_ascii_graphic()) => {
-                format!("{}: :{}", &line[..at], &line[at + 2..])
-            }
-            _ => line,
-        }
-    };
-    text.split_inclusive(['\n', '\r']).map(line).collect()
+/// Changes `text` so that no line is a command.
+pub(in crate::report) fn escape_commands(text: &str) -> String {
+    text.split_inclusive(['\n', '\r'])
+        .map(escape_commands_in_line)
+        .collect()
 }
 
-struct Problem {
-    level: &'static str,
-    title: String,
-    text: String,
-}
-
-/// The problems of a case, each once.
-fn problems(case: &Case) -> Vec<Problem> {
-    let mut all = Vec::new();
-    for task in &case.tasks {
-        let name = task_names::task(task.plan.index, &task.plan.name);
-        if let (Some(text), true) = (task.trouble(), task.failed()) {
-            all.push(Problem {
-                level: "error",
-                title: name.clone(),
-                text,
-            });
+/// `::` only counts as text if something visible comes before it, because programs differ in what they treat as a space.
+fn escape_commands_in_line(line: &str) -> String {
+    let line = line.replace("##[", "## [");
+    match line.split_once("::") {
+        Some((before, after)) if !before.contains(|c: char| c.is_ascii_graphic()) => {
+            format!("{before}: :{after}")
         }
-        for seen in &task.verdicts {
-            let level = match seen.judgement.verdict {
-                Verdict::Fail if !task.forgiven() => "error",
-                Verdict::Inconclusive => "warning",
-                _ => continue,
-            };
-            all.push(Problem {
-                level,
-                title: format!("{name} / {}", seen.judgement.name),
-                text: proof(seen),
-            });
-        }
+        _ => line,
     }
-    for (verdict, level) in [(Verdict::Fail, "error"), (Verdict::Inconclusive, "warning")] {
-        for seen in case.invariants(verdict) {
-            all.push(Problem {
-                level,
-                title: format!("{INVARIANTS} / {}", seen.judgement.name),
-                text: proof(seen),
-            });
-        }
-    }
-    all
 }
 
-fn annotation(problem: &Problem, case: &Case) -> String {
-    let repeat = case
-        .repeat()
-        .map(|command| format!("\n{command}"))
-        .unwrap_or_default();
-    let (file, title) = (property(&case.file), property(&problem.title));
-    format!(
-        "::{} file={file},title={title}::{}\n",
-        problem.level,
-        data(&format!("{}{repeat}", problem.text))
-    )
-}
-
-/// A command's text, escaped for the runner, with terminal control characters made visible.
-fn data(text: &str) -> String {
+/// Escapes a command's text for the runner, and makes terminal control characters visible.
+fn escape_data(text: &str) -> String {
     plain(text)
         .replace("##[", "## [")
         .replace('%', "%25")
@@ -140,56 +72,111 @@ fn data(text: &str) -> String {
         .replace('\n', "%0A")
 }
 
-/// The escaped value of a command's property.
-fn property(text: &str) -> String {
-    data(&one_line(text))
+fn escape_property(text: &str) -> String {
+    escape_data(&one_line(text))
         .replace(':', "%3A")
         .replace(',', "%2C")
 }
 
+fn case_title(case: &Case) -> &str {
+    if case.name.is_empty() {
+        &case.file
+    } else {
+        &case.name
+    }
+}
+
+#[derive(Clone, Copy)]
+enum Level {
+    Error,
+    Warning,
+}
+
+struct Problem {
+    level: Level,
+    title: String,
+    message: String,
+}
+
+impl Problem {
+    fn from_verdict(level: Level, group: &str, verdict: &Seen) -> Self {
+        Self {
+            level,
+            title: format!("{group} / {}", verdict.judgement.name),
+            message: explain_with_samples(verdict),
+        }
+    }
+
+    fn to_annotation(&self, case: &Case) -> String {
+        let command = match self.level {
+            Level::Error => "error",
+            Level::Warning => "warning",
+        };
+        let message = match case.repeat() {
+            Some(repeat) => format!("{}\n{repeat}", self.message),
+            None => self.message.clone(),
+        };
+
+        format!(
+            "::{command} file={},title={}::{}\n",
+            escape_property(&case.file),
+            escape_property(&self.title),
+            escape_data(&message)
+        )
+    }
+}
+
+/// The problems of a case, each once.
+fn collect_problems(case: &Case) -> Vec<Problem> {
+    let mut problems = Vec::new();
+
+    for task in &case.tasks {
+        let task_name = numbered_name(task.plan.index, &task.plan.name);
+        if task.failed()
+            && let Some(message) = task.trouble()
+        {
+            problems.push(Problem {
+                level: Level::Error,
+                title: task_name.clone(),
+                message,
+            });
+        }
+
+        for verdict in &task.verdicts {
+            let level = match verdict.judgement.verdict {
+                Verdict::Fail if !task.forgiven() => Level::Error,
+                Verdict::Inconclusive => Level::Warning,
+                _ => continue,
+            };
+            problems.push(Problem::from_verdict(level, &task_name, verdict));
+        }
+    }
+
+    for verdict in case.invariants(Verdict::Fail) {
+        problems.push(Problem::from_verdict(Level::Error, INVARIANTS, verdict));
+    }
+    for verdict in case.invariants(Verdict::Inconclusive) {
+        problems.push(Problem::from_verdict(Level::Warning, INVARIANTS, verdict));
+    }
+    problems
+}
+
 /// The Markdown for `$GITHUB_STEP_SUMMARY`.
-pub(crate) fn step_summary(run: &State) -> String {
+pub(in crate::report) fn render_step_summary(run: &State) -> String {
     if run.done.is_empty() {
         return "### joinder: ended before its first case\n".to_owned();
     }
-    let mut text = format!(
-        "### joinder: {}\n\n| case | result | tasks | time |\n|---|---|---|---|\n",
-        markdown(&live_frame::cases(run))
-    );
-    for case in &run.done {
-        let took = human(case.took.unwrap_or_default());
-        let _ = writeln!(
-            text,
-            "| {} | {} | {} | {took} |",
-            markdown(name(case)),
-            came_to(case.end()),
-            case.tasks.len()
-        );
-    }
+
+    let mut text = format!("### joinder: {}\n\n", markdown(&describe_case_counts(run)));
+    write_case_table(&mut text, &run.done);
+
     for case in run.done.iter().filter(|case| case.end() != CaseEnd::Passed) {
         let length_before = text.len();
-        let _ = write!(text, "\n#### {}\n\n", markdown(name(case)));
-        for problem in problems(case) {
-            let _ = writeln!(
-                text,
-                "- **{}** {}",
-                markdown(&problem.title),
-                markdown(&problem.text)
-            );
-        }
-        if !case.left.is_empty() {
-            let _ = writeln!(
-                text,
-                "- **left behind** {}",
-                markdown(&case.left.join("; "))
-            );
-        }
-        if let Some(command) = case.repeat() {
-            let _ = write!(text, "\nRun again:\n\n{}", code_block(command));
-        }
-        if text.len() > MOST {
+        write_case_details(&mut text, case);
+
+        if text.len() > MAX_SUMMARY_BYTES {
             // a cut within the case could leave its code block open
-            text.truncate(text.floor_char_boundary(MOST.min(length_before)));
+            text.truncate(text.floor_char_boundary(MAX_SUMMARY_BYTES.min(length_before)));
             text += "\n\n… shortened; see the artifacts for the full list.\n";
             break;
         }
@@ -197,7 +184,45 @@ pub(crate) fn step_summary(run: &State) -> String {
     text
 }
 
-fn came_to(end: CaseEnd) -> &'static str {
+fn write_case_table(text: &mut String, cases: &[Case]) {
+    text.push_str("| case | result | tasks | time |\n|---|---|---|---|\n");
+    for case in cases {
+        let _ = writeln!(
+            text,
+            "| {} | {} | {} | {} |",
+            markdown(case_title(case)),
+            result_label(case.end()),
+            case.tasks.len(),
+            human(case.took.unwrap_or_default())
+        );
+    }
+}
+
+fn write_case_details(text: &mut String, case: &Case) {
+    let _ = write!(text, "\n#### {}\n\n", markdown(case_title(case)));
+
+    for problem in collect_problems(case) {
+        let _ = writeln!(
+            text,
+            "- **{}** {}",
+            markdown(&problem.title),
+            markdown(&problem.message)
+        );
+    }
+    if !case.left.is_empty() {
+        let _ = writeln!(
+            text,
+            "- **left behind** {}",
+            markdown(&case.left.join("; "))
+        );
+    }
+
+    if let Some(command) = case.repeat() {
+        let _ = write!(text, "\nRun again:\n\n{}", code_block(command));
+    }
+}
+
+fn result_label(end: CaseEnd) -> &'static str {
     match end {
         CaseEnd::Failed => "❌ failed",
         CaseEnd::Stopped => "⏹ stopped",
@@ -213,9 +238,18 @@ mod tests {
     use crate::state::fixture::{Script, run_of};
     use crate::sys::arbitrary::check_texts;
 
+    fn is_command(line: &str) -> bool {
+        line.trim_start().starts_with("::") || line.contains("##[")
+    }
+
+    fn group_commands(script: &Script) -> String {
+        let run = run_of(script);
+        start_group(&run.done[0]) + &end_group(&run.done[0])
+    }
+
     #[test]
-    fn no_line_of_anothers_is_a_command() {
-        for (text, want) in [
+    fn no_line_of_another_program_is_a_command() {
+        for (text, expected) in [
             ("::set-output name=x::y", ": :set-output name=x::y"),
             ("ok\n \t ::error::x", "ok\n \t : :error::x"),
             ("\u{a0}\u{3000}::debug::x", "\u{a0}\u{3000}: :debug::x"),
@@ -223,64 +257,58 @@ mod tests {
             ("x ##[command]y ##[error]", "x ## [command]y ## [error]"),
             (":::error::", ": ::error::"),
         ] {
-            assert_eq!(neutral(text), want);
-            let command = |line: &str| line.trim_start().starts_with("::") || line.contains("##[");
-            assert!(!neutral(text).lines().any(command), "{text:?}");
+            assert_eq!(escape_commands(text), expected);
+            assert!(!escape_commands(text).lines().any(is_command), "{text:?}");
         }
     }
 
     #[test]
     fn commands_are_one_line_and_escaped() {
+        let commands = [
+            "::group::",
+            "::endgroup::",
+            "::error file=",
+            "::warning file=",
+        ];
         for script in [Script::failing(), Script::hostile(), Script::left()] {
-            let run = run_of(&script);
-            let text = opened(&run.done[0]) + &closed(&run.done[0]);
-            assert!(
-                text.lines().all(|line| [
-                    "::group::",
-                    "::endgroup::",
-                    "::error file=",
-                    "::warning file="
-                ]
-                .iter()
-                .any(|c| line.starts_with(c))),
-                "{text}"
-            );
+            let text = group_commands(&script);
+            for line in text.lines() {
+                assert!(
+                    commands.iter().any(|command| line.starts_with(command)),
+                    "{text}"
+                );
+            }
         }
-        let hostile = run_of(&Script::hostile());
-        insta::assert_snapshot!(
-            "github_hostile",
-            opened(&hostile.done[0]) + &closed(&hostile.done[0])
-        );
+
+        insta::assert_snapshot!("github_hostile", group_commands(&Script::hostile()));
     }
 
     #[test]
     fn the_summary_is_a_table_and_what_failed() {
         insta::assert_snapshot!(
             "github_summary_matrix",
-            step_summary(&run_of(&Script::matrix()))
+            render_step_summary(&run_of(&Script::matrix()))
         );
         insta::assert_snapshot!(
             "github_summary_hostile",
-            step_summary(&run_of(&Script::hostile()))
+            render_step_summary(&run_of(&Script::hostile()))
         );
     }
 
     #[test]
     fn no_text_becomes_a_command_or_leaves_one() {
         check_texts(2_000, |text| {
-            let is_command =
-                |line: &str| line.trim_start().starts_with("::") || line.contains("##[");
             assert!(
-                !neutral(text).split(['\n', '\r']).any(is_command),
+                !escape_commands(text).split(['\n', '\r']).any(is_command),
                 "{:?}",
-                neutral(text)
+                escape_commands(text)
             );
 
-            let decoded = data(text).replace("%0A", "\n").replace("%25", "%");
+            let decoded = escape_data(text).replace("%0A", "\n").replace("%25", "%");
             assert_eq!(decoded, plain(text).replace("##[", "## ["));
             assert!(
-                !data(text).contains(['\n', '\r'])
-                    && !property(text).contains(['\n', '\r', ':', ','])
+                !escape_data(text).contains(['\n', '\r'])
+                    && !escape_property(text).contains(['\n', '\r', ':', ','])
             );
         });
     }

@@ -6,32 +6,38 @@
 use crate::state::Case;
 use crate::sys::clock::Stamp;
 
-/// Opens the section of a case, or of a task in it, which is folded. Its header follows on the same line.
-pub(crate) fn open(case: &Case, task: Option<usize>, at: Stamp) -> String {
-    let options = if task.is_some() {
-        "[collapsed=true]"
-    } else {
-        ""
-    };
-    format!(
-        "section_start:{}:{}{options}\r\x1b[0K",
-        at.wall.as_second(),
-        name(case, task)
-    )
+#[derive(Clone, Copy)]
+pub(in crate::report) enum Section {
+    Case,
+    Task { index: usize },
 }
 
-/// Closes a section.
-pub(crate) fn close(case: &Case, task: Option<usize>, at: Stamp) -> String {
-    format!(
-        "section_end:{}:{}\r\x1b[0K\n",
-        at.wall.as_second(),
-        name(case, task)
-    )
-}
+impl Section {
+    /// The section's header follows on the same line.
+    pub(in crate::report) fn start(self, case: &Case, time: Stamp) -> String {
+        let options = match self {
+            Self::Case => "",
+            Self::Task { .. } => "[collapsed=true]",
+        };
+        format!(
+            "section_start:{}:{}{options}\r\x1b[0K",
+            time.wall.as_second(),
+            self.name(case)
+        )
+    }
 
-fn name(case: &Case, task: Option<usize>) -> String {
-    let task = task
-        .map(|index| format!("_task_{index}"))
-        .unwrap_or_default();
-    format!("joinder_case_{}{task}", case.index)
+    pub(in crate::report) fn end(self, case: &Case, time: Stamp) -> String {
+        format!(
+            "section_end:{}:{}\r\x1b[0K\n",
+            time.wall.as_second(),
+            self.name(case)
+        )
+    }
+
+    fn name(self, case: &Case) -> String {
+        match self {
+            Self::Case => format!("joinder_case_{}", case.index),
+            Self::Task { index } => format!("joinder_case_{}_task_{index}", case.index),
+        }
+    }
 }

@@ -1,5 +1,7 @@
 //! What CI systems read.
 
-pub(crate) mod github;
-pub(crate) mod gitlab;
-pub(crate) mod junit;
+pub(super) mod github;
+pub(super) mod gitlab;
+pub(super) mod junit;
+mod junit_xml;
+pub(super) mod test_result;

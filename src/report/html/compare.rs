@@ -3,14 +3,16 @@
 use std::io;
 
 use serde::Serialize;
-use serde_json::{Value, json};
 
-use super::render::render;
-use super::view::{scale, view_with_scale};
+use super::badge::Badge;
+use super::render::render_template;
+use super::scale::Scale;
+use super::view::PageView;
+use crate::report::node_times::NodeTimes;
 use crate::state::{Case, State};
+use crate::sys::clock::human;
 
-/// File name of the page.
-pub(in crate::report) const COMPARISON: &str = "compare.html";
+pub(in crate::report) const COMPARISON_FILE: &str = "compare.html";
 
 /// A case with the state of its run at the case's end.
 pub(in crate::report) struct CaseState {
@@ -30,7 +32,21 @@ impl CaseState {
     }
 }
 
-/// A row of a table. A cell is missing if only one of the cases has something of that name.
+#[derive(Serialize)]
+struct ComparisonView<'a> {
+    verdicts: Vec<Row>,
+    tasks: Vec<Row>,
+    node_times: Vec<Row>,
+    sides: [Side<'a>; 2],
+}
+
+#[derive(Serialize)]
+struct Side<'a> {
+    letter: &'static str,
+    view: PageView<'a>,
+}
+
+/// A cell is missing if only one of the cases has something of that name.
 #[derive(Serialize)]
 struct Row {
     name: String,
@@ -39,117 +55,96 @@ struct Row {
     differs: bool,
 }
 
-#[derive(Clone, Default, Serialize)]
+#[derive(Clone, Serialize)]
 struct Cell {
-    /// The style and the word of a verdict; empty in tables of times.
-    class: String,
-    word: String,
+    #[serde(skip)]
+    row_name: String,
+    /// `None` in tables of times.
+    badge: Option<Badge>,
     text: String,
 }
 
-/// The cells of one case, with the names of their rows.
-type Column = Vec<(String, Cell)>;
+pub(in crate::report) fn render_comparison(a: &CaseState, b: &CaseState) -> io::Result<Vec<u8>> {
+    let scale_a = Scale::for_case(&a.run, &a.case);
+    let scale_b = Scale::for_case(&b.run, &b.case);
+    let view_a = PageView::new(&a.run, &a.case, scale_a.extended_to(scale_b));
+    let view_b = PageView::new(&b.run, &b.case, scale_b.extended_to(scale_a));
 
-/// The page that compares two cases.
-///
-/// # Errors
-/// If a template does not match its data, which is a bug in joinder.
-pub(in crate::report) fn compare(a: &CaseState, b: &CaseState) -> io::Result<Vec<u8>> {
-    let (scale_a, scale_b) = (scale(&a.run, &a.case), scale(&b.run, &b.case));
-    let view_a = view_with_scale(&a.run, &a.case, scale_a.extended_to(scale_b));
-    let view_b = view_with_scale(&b.run, &b.case, scale_b.extended_to(scale_a));
-
-    let page = json!({
-        "verdicts": rows(&verdicts(&view_a, &a.case), &verdicts(&view_b, &b.case)),
-        "tasks": rows(&task_times(&view_a), &task_times(&view_b)),
-        "figures": rows(&node_times(&view_a), &node_times(&view_b)),
-        "sides": [{"letter": "A", "view": view_a}, {"letter": "B", "view": view_b}],
-    });
-    render("compare.html", &page)
+    let comparison = ComparisonView {
+        verdicts: pair_by_name(
+            &verdict_cells(&view_a, &a.case),
+            &verdict_cells(&view_b, &b.case),
+        ),
+        tasks: pair_by_name(&task_time_cells(&view_a), &task_time_cells(&view_b)),
+        node_times: pair_by_name(&node_time_cells(a), &node_time_cells(b)),
+        sides: [
+            Side {
+                letter: "A",
+                view: view_a,
+            },
+            Side {
+                letter: "B",
+                view: view_b,
+            },
+        ],
+    };
+    render_template("compare.html", &comparison)
 }
 
 /// The rows of the first column, then those that only the second has.
-fn rows(column_a: &Column, column_b: &Column) -> Vec<Row> {
+fn pair_by_name(column_a: &[Cell], column_b: &[Cell]) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    for (name, _) in column_a.iter().chain(column_b) {
-        if rows.iter().any(|row| row.name == *name) {
+    for Cell { row_name, .. } in column_a.iter().chain(column_b) {
+        if rows.iter().any(|row| row.name == *row_name) {
             continue;
         }
-        let (a, b) = (find_cell(column_a, name), find_cell(column_b, name));
-        let differs = a.map(|cell| &cell.word) != b.map(|cell| &cell.word);
+
+        let a = find_cell(column_a, row_name);
+        let b = find_cell(column_b, row_name);
         rows.push(Row {
-            name: name.clone(),
+            name: row_name.clone(),
             a: a.cloned(),
             b: b.cloned(),
-            differs,
+            differs: a.map(|cell| cell.badge) != b.map(|cell| cell.badge),
         });
     }
     rows
 }
 
-fn find_cell<'a>(column: &'a Column, row: &str) -> Option<&'a Cell> {
-    column
-        .iter()
-        .find(|(name, _)| name == row)
-        .map(|(_, cell)| cell)
+fn find_cell<'a>(column: &'a [Cell], row_name: &str) -> Option<&'a Cell> {
+    column.iter().find(|cell| cell.row_name == row_name)
 }
 
-fn verdicts(view: &Value, case: &Case) -> Column {
-    let mut column = Column::new();
-    for verdict in ["findings", "passed", "invariants"]
-        .iter()
-        .flat_map(|key| items(&view[key]))
-    {
-        // the clusters of the two runs may have different names
-        let name = case.without_cluster(&text(&verdict["name"]));
-        let cell = Cell {
-            class: text(&verdict["class"]),
-            word: text(&verdict["word"]),
-            text: text(&verdict["saw"]),
-        };
-        column.push((format!("{} / {name}", text(&verdict["task"])), cell));
-    }
-    column
-}
-
-fn task_times(view: &Value) -> Column {
-    items(&view["tasks"])
-        .iter()
-        .map(|task| (text(&task["name"]), time_cell(&task["took"])))
+fn verdict_cells(view: &PageView<'_>, case: &Case) -> Vec<Cell> {
+    view.all_findings()
+        .map(|finding| Cell {
+            // the clusters of the two runs may have different names
+            row_name: format!("{} / {}", finding.task, case.without_cluster(&finding.name)),
+            badge: Some(finding.badge),
+            text: finding.actual.clone(),
+        })
         .collect()
 }
 
-/// One cell for each node and each span that was measured on it.
-fn node_times(view: &Value) -> Column {
-    let mut column = Column::new();
-    let Some((spans, nodes)) = items(&view["figures"]).split_first() else {
-        return column;
-    };
-
-    for node in nodes {
-        for (span, time) in items(spans).iter().zip(items(node)).skip(1) {
-            if time != "-" {
-                column.push((
-                    format!("{}: {}", text(&node[0]), text(span)),
-                    time_cell(time),
-                ));
-            }
-        }
-    }
-    column
+fn task_time_cells(view: &PageView<'_>) -> Vec<Cell> {
+    view.tasks
+        .iter()
+        .map(|task| Cell {
+            row_name: task.name.to_owned(),
+            badge: None,
+            text: task.took.clone(),
+        })
+        .collect()
 }
 
-fn time_cell(time: &Value) -> Cell {
-    Cell {
-        text: text(time),
-        ..Cell::default()
-    }
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
+fn node_time_cells(state: &CaseState) -> Vec<Cell> {
+    NodeTimes::new(&state.run.cluster, &state.case)
+        .measurements()
+        .iter()
+        .map(|measurement| Cell {
+            row_name: format!("{}: {}", measurement.node, measurement.column),
+            badge: None,
+            text: human(measurement.time),
+        })
+        .collect()
 }

@@ -4,142 +4,217 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde::Serialize;
 
 use super::scale::Scale;
 use crate::state::{Case, ClusterState, Measure};
 use crate::sys::clock::Stamp;
 
-/// Width of a plot's coordinate system.
-const WIDE: f64 = 1_000.0;
-const HIGH: f64 = 100.0;
-/// Maximum points of all lines in a plot; maximum and minimum of one line.
-const ALL_POINTS: usize = 10_000;
-const MOST_POINTS: usize = 300;
-const LEAST_POINTS: usize = 40;
-/// A line is interrupted after this time without a point, or after four times the usual interval.
-const HOLE: Duration = Duration::from_secs(5);
-/// Number of line colours.
-const COLOURS: usize = 8;
+/// The size of a plot's coordinate system.
+const PLOT_WIDTH: f64 = 1_000.0;
+const PLOT_HEIGHT: f64 = 100.0;
+/// The top of a plot, relative to its highest value.
+const HEADROOM: f64 = 1.05;
 
-pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Value> {
-    let mut found: BTreeMap<_, Vec<Curve<'_>>> = BTreeMap::new();
+const POINTS_PER_PLOT: usize = 10_000;
+const MIN_POINTS_PER_LINE: usize = 40;
+const MAX_POINTS_PER_LINE: usize = 300;
+
+/// A line is interrupted after this time without a point, or after four times the usual interval if that is longer.
+const MIN_INTERRUPTION: Duration = Duration::from_secs(5);
+const LINE_COLOURS: usize = 8;
+/// These matter most to a join, so their plots come first.
+const MAIN_COMPONENTS: [&str; 4] = ["etcd", "kube-apiserver", "kubelet", "node"];
+
+/// The serialized names are those that `plots.html` reads.
+#[derive(Serialize)]
+pub(super) struct Plot {
+    component: String,
+    #[serde(rename = "figure")]
+    title: &'static str,
+    /// The value at its upper edge.
+    top: String,
+    lines: Vec<PlotLine>,
+}
+
+#[derive(Serialize)]
+struct PlotLine {
+    node: String,
+    class: String,
+    /// Lists of coordinates; between two of them, nothing was recorded.
+    #[serde(rename = "pieces")]
+    segments: Vec<String>,
+    peak: String,
+}
+
+#[derive(Clone, Copy)]
+struct Point {
+    time: Stamp,
+    value: f64,
+}
+
+/// The values of one node in one plot.
+struct NodeSeries<'a> {
+    node_index: usize,
+    node_name: &'a str,
+    points: Vec<Point>,
+}
+
+pub(super) fn plots(cluster: &ClusterState, case: &Case, scale: Scale) -> Vec<Plot> {
+    let mut series_by_plot: BTreeMap<_, Vec<NodeSeries<'_>>> = BTreeMap::new();
     // nodes have the same order and colours as in the timeline
-    for (at, (name, _)) in cluster.sorted().into_iter().enumerate() {
-        for (component, measure, points) in cluster.measures.over_time(name) {
-            let has_working_set = || {
-                cluster
-                    .measures
-                    .over_time(name)
-                    .any(|(c, m, _)| c == component && m == Measure::WorkingSet)
-            };
-            // the kubelet evicts by the working set; resident memory is only shown if the kernel does not report it
-            if measure == Measure::Peak || (measure == Measure::Rss && has_working_set()) {
+    for (node_index, (node, _)) in cluster.sorted().into_iter().enumerate() {
+        for (component, measure, values) in cluster.measures.over_time(node) {
+            if !is_plotted(cluster, node, component, measure) {
                 continue;
             }
-            let points = points
+
+            let points = values
                 .into_iter()
-                .map(|(at, value)| (at, value / unit(measure)))
+                .map(|(time, value)| Point {
+                    time,
+                    value: to_display_unit(measure, value),
+                })
                 .collect();
-            found
-                .entry((place(component), component.to_owned(), measure))
+            let series = NodeSeries {
+                node_index,
+                node_name: case.short(node),
+                points,
+            };
+            series_by_plot
+                .entry((component_rank(component), component, measure))
                 .or_default()
-                .push(Curve { at, name, points });
+                .push(series);
         }
     }
-    found
+
+    series_by_plot
         .into_iter()
-        .map(|((_, component, measure), all)| plot(&component, measure, &all, case, scale))
+        .map(|((_, component, measure), series)| Plot::new(component, measure, &series, scale))
         .collect()
 }
 
-/// The measurements of the node with index `at`.
-struct Curve<'a> {
-    at: usize,
-    name: &'a str,
-    points: Vec<(Stamp, f64)>,
-}
-
-impl Curve<'_> {
-    fn peak(&self) -> f64 {
-        self.points.iter().map(|point| point.1).fold(0.0, f64::max)
+fn is_plotted(cluster: &ClusterState, node: &str, component: &str, measure: Measure) -> bool {
+    match measure {
+        Measure::Peak => false,
+        // the kubelet evicts by the working set; resident memory is only shown if the kernel does not report it
+        Measure::Rss => !has_working_set(cluster, node, component),
+        _ => true,
     }
 }
 
-fn plot(component: &str, measure: Measure, all: &[Curve<'_>], case: &Case, scale: Scale) -> Value {
-    let peak = all.iter().map(Curve::peak).fold(0.0, f64::max);
-    let top = if peak > 0.0 { peak * 1.05 } else { 1.0 };
-    let line = |curve: &Curve<'_>| {
-        json!({
-            "node": case.short(curve.name),
-            "class": if curve.at < COLOURS { format!("n{}", curve.at) } else { "nx".into() },
-            // its segments, interrupted where nothing was recorded
-            "pieces": pieces(&thin(&curve.points, (ALL_POINTS / all.len().max(1)).clamp(LEAST_POINTS, MOST_POINTS)), top, scale),
-            "peak": words(measure, curve.peak()),
-        })
-    };
-    let lines: Value = all.iter().map(line).collect();
-    json!({"component": component, "figure": title(measure), "top": words(measure, top), "lines": lines})
+fn has_working_set(cluster: &ClusterState, node: &str, component: &str) -> bool {
+    cluster
+        .measures
+        .over_time(node)
+        .any(|(name, measure, _)| name == component && measure == Measure::WorkingSet)
 }
 
-/// Reduces the points to at most `most`. The highest of merged points is kept, so that no peak is lost.
-fn thin(points: &[(Stamp, f64)], most: usize) -> Vec<(Stamp, f64)> {
-    let highest = |chunk: &[(Stamp, f64)]| {
-        (
-            chunk[0].0,
-            chunk.iter().map(|point| point.1).fold(f64::MIN, f64::max),
-        )
-    };
-    points
-        .chunks(points.len().div_ceil(most).max(1))
-        .map(highest)
-        .collect()
-}
-
-fn pieces(points: &[(Stamp, f64)], top: f64, scale: Scale) -> Vec<String> {
-    let mut apart: Vec<Duration> = points
-        .windows(2)
-        .map(|two| two[1].0.since(two[0].0))
-        .collect();
-    apart.sort();
-    let usual = apart.get(apart.len() / 2).copied().unwrap_or_default();
-    let hole = HOLE.max(usual * 4);
-    let piece = |points: &[(Stamp, f64)]| {
-        let mut text = String::new();
-        for (at, value) in points {
-            let _ = write!(
-                text,
-                "{:.1},{:.1} ",
-                scale.part(*at) * WIDE,
-                HIGH - value / top * HIGH
-            );
-        }
-        text
-    };
-    points
-        .chunk_by(|one, next| next.0.since(one.0) < hole)
-        .map(piece)
-        .collect()
-}
-
-/// Sort order: the components that matter most to a join first.
-fn place(component: &str) -> usize {
-    ["etcd", "kube-apiserver", "kubelet", "node"]
+fn component_rank(component: &str) -> usize {
+    MAIN_COMPONENTS
         .iter()
-        .position(|known| *known == component)
-        .unwrap_or(9)
+        .position(|main| *main == component)
+        .unwrap_or(MAIN_COMPONENTS.len())
 }
 
-/// Factor from the recorded to the displayed unit.
-fn unit(measure: Measure) -> f64 {
-    if matches!(measure, Measure::Cpu | Measure::FsyncP99) {
-        1e6
-    } else {
-        1.0
+impl Plot {
+    fn new(component: &str, measure: Measure, all_series: &[NodeSeries<'_>], scale: Scale) -> Self {
+        let peak = all_series.iter().map(NodeSeries::peak).fold(0.0, f64::max);
+        let top = if peak > 0.0 { peak * HEADROOM } else { 1.0 };
+        let max_points = (POINTS_PER_PLOT / all_series.len().max(1))
+            .clamp(MIN_POINTS_PER_LINE, MAX_POINTS_PER_LINE);
+
+        let mut lines = Vec::new();
+        for series in all_series {
+            let points = downsample(&series.points, max_points);
+            lines.push(PlotLine {
+                node: series.node_name.to_owned(),
+                class: series.colour_class(),
+                segments: line_segments(&points, top, scale),
+                peak: format_value(measure, series.peak()),
+            });
+        }
+
+        Self {
+            component: component.to_owned(),
+            title: measure_title(measure),
+            top: format_value(measure, top),
+            lines,
+        }
     }
 }
 
-fn title(measure: Measure) -> &'static str {
+impl NodeSeries<'_> {
+    fn peak(&self) -> f64 {
+        self.points
+            .iter()
+            .map(|point| point.value)
+            .fold(0.0, f64::max)
+    }
+
+    fn colour_class(&self) -> String {
+        if self.node_index < LINE_COLOURS {
+            format!("n{}", self.node_index)
+        } else {
+            "nx".into()
+        }
+    }
+}
+
+/// Merges neighbours into their highest value, so that no peak is lost.
+fn downsample(points: &[Point], max_points: usize) -> Vec<Point> {
+    let chunk_size = points.len().div_ceil(max_points).max(1);
+    points
+        .chunks(chunk_size)
+        .map(|chunk| Point {
+            time: chunk[0].time,
+            value: chunk
+                .iter()
+                .map(|point| point.value)
+                .fold(f64::MIN, f64::max),
+        })
+        .collect()
+}
+
+fn line_segments(points: &[Point], top: f64, scale: Scale) -> Vec<String> {
+    let interruption = MIN_INTERRUPTION.max(median_interval(points) * 4);
+    points
+        .chunk_by(|point, next| next.time.since(point.time) < interruption)
+        .map(|segment| format_coordinates(segment, top, scale))
+        .collect()
+}
+
+fn median_interval(points: &[Point]) -> Duration {
+    let mut intervals: Vec<Duration> = points
+        .windows(2)
+        .map(|pair| pair[1].time.since(pair[0].time))
+        .collect();
+    intervals.sort();
+    intervals
+        .get(intervals.len() / 2)
+        .copied()
+        .unwrap_or_default()
+}
+
+fn format_coordinates(points: &[Point], top: f64, scale: Scale) -> String {
+    let mut text = String::new();
+    for point in points {
+        let x = scale.position(point.time) * PLOT_WIDTH;
+        let y = PLOT_HEIGHT - point.value / top * PLOT_HEIGHT;
+        let _ = write!(text, "{x:.1},{y:.1} ");
+    }
+    text
+}
+
+/// Times are recorded in microseconds, and plotted in seconds.
+fn to_display_unit(measure: Measure, value: f64) -> f64 {
+    match measure {
+        Measure::Cpu | Measure::FsyncP99 => value / 1e6,
+        _ => value,
+    }
+}
+
+fn measure_title(measure: Measure) -> &'static str {
     match measure {
         Measure::Cpu => "CPUs in use",
         Measure::WorkingSet => "memory (working set)",
@@ -150,27 +225,27 @@ fn title(measure: Measure) -> &'static str {
     }
 }
 
-fn words(measure: Measure, value: f64) -> String {
+fn format_value(measure: Measure, value: f64) -> String {
     match measure {
         Measure::Cpu => format!("{value:.2} CPUs"),
-        Measure::PeerBytes => format!("{}/s", bytes(value)),
+        Measure::PeerBytes => format!("{}/s", format_bytes(value)),
         Measure::FsyncP99 => format!("{:.1} ms", value * 1_000.0),
-        _ => bytes(value),
+        _ => format_bytes(value),
     }
 }
 
-fn bytes(value: f64) -> String {
-    let units = ["B", "KiB", "MiB", "GiB", "TiB"];
-    let (mut value, mut at) = (value, 0);
-    while value >= 1_024.0 && at + 1 < units.len() {
-        value /= 1_024.0;
-        at += 1;
+fn format_bytes(bytes: f64) -> String {
+    let mut value = bytes;
+    let mut unit = "B";
+    for larger_unit in ["KiB", "MiB", "GiB", "TiB"] {
+        if value >= 1_024.0 {
+            value /= 1_024.0;
+            unit = larger_unit;
+        }
     }
-    if at == 0 {
-        format!("{value:.0} B")
-    } else {
-        format!("{value:.1} {}", units[at])
-    }
+
+    let decimals = usize::from(bytes >= 1_024.0);
+    format!("{value:.decimals$} {unit}")
 }
 
 #[cfg(test)]
@@ -178,21 +253,25 @@ mod tests {
     use super::*;
     use crate::state::fixture::stamp;
 
+    fn count_segments(seconds: &[u64]) -> usize {
+        let points: Vec<Point> = seconds
+            .iter()
+            .map(|second| Point {
+                time: stamp(second * 1_000),
+                value: 1.0,
+            })
+            .collect();
+        line_segments(&points, 1.0, Scale::new(stamp(0), stamp(100_000))).len()
+    }
+
     #[test]
-    fn where_nothing_was_seen_there_is_no_line() {
-        let scale = Scale::new(stamp(0), stamp(100_000));
-        let at = |seconds: &[u64]| {
-            seconds
-                .iter()
-                .map(|s| (stamp(s * 1_000), 1.0))
-                .collect::<Vec<_>>()
-        };
-        assert_eq!(pieces(&at(&[1, 2, 3, 40, 41]), 1.0, scale).len(), 2);
+    fn where_nothing_was_recorded_there_is_no_line() {
+        assert_eq!(count_segments(&[1, 2, 3, 40, 41]), 2);
         assert_eq!(
-            pieces(&at(&[10, 20, 30, 40]), 1.0, scale).len(),
+            count_segments(&[10, 20, 30, 40]),
             1,
-            "looks that are rare"
+            "samples that are rare"
         );
-        assert_eq!(pieces(&[], 1.0, scale).len(), 0);
+        assert_eq!(count_segments(&[]), 0);
     }
 }

@@ -1,104 +1,129 @@
 //! Converts times to positions on an axis. Positions are percentages, so that zooming does not stretch the text.
 
+use crate::state::{Case, State};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
-/// Zoom levels of the axis.
-pub(super) const ZOOMS: [u32; 5] = [1, 2, 4, 8, 16];
-/// Approximate width of the axis in pixels without zoom.
-const WIDTH: f64 = 1_000.0;
-/// Approximate width of a letter in pixels, and the space around a word.
-const LETTER: f64 = 6.4;
-const AROUND: f64 = 8.0;
+pub(super) const ZOOM_LEVELS: [u32; 5] = [1, 2, 4, 8, 16];
 
-/// The axis of a case.
+/// Approximate widths; that of the axis is without zoom.
+const AXIS_PIXELS: f64 = 1_000.0;
+const LETTER_PIXELS: f64 = 6.4;
+const TEXT_PADDING_PIXELS: f64 = 8.0;
+
+/// A bar has at least this fraction of the axis, so that it stays visible.
+const MIN_WIDTH: f64 = 0.000_4;
+const TICKS_WITHOUT_ZOOM: f64 = 10.0;
+
+/// The time axis of a case.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Scale {
-    zero: Stamp,
-    last: Stamp,
-    seconds: f64,
+    range: TimeRange,
+    length_in_seconds: f64,
 }
 
 impl Scale {
-    pub(super) fn new(zero: Stamp, last: Stamp) -> Self {
+    pub(super) fn new(start: Stamp, end: Stamp) -> Self {
+        let range = TimeRange::new(start, end);
         Self {
-            zero,
-            last,
-            seconds: last.since(zero).as_secs_f64().max(1.0),
+            range,
+            length_in_seconds: range.duration().as_secs_f64().max(1.0),
         }
+    }
+
+    pub(super) fn for_case(run: &State, case: &Case) -> Self {
+        let start = run.zero.unwrap_or(case.began);
+        let end = match case.took {
+            Some(took) => case.began.after(took),
+            None => run.cluster.now,
+        };
+        Self::new(start, end)
     }
 
     /// The same axis, but at least as long as another one.
     pub(super) fn extended_to(self, other: Self) -> Self {
         Self {
-            seconds: self.seconds.max(other.seconds),
+            length_in_seconds: self.length_in_seconds.max(other.length_in_seconds),
             ..self
         }
     }
 
-    /// The end of the axis.
-    pub(super) fn last(self) -> Stamp {
-        self.last
+    /// The end of the case; an extended axis goes on after it.
+    pub(super) fn end(self) -> Stamp {
+        self.range.end
     }
 
-    pub(super) fn seconds(self) -> f64 {
-        self.seconds
-    }
-
-    /// Seconds from the start.
-    fn at(self, stamp: Stamp) -> f64 {
-        stamp.since(self.zero).as_secs_f64()
+    pub(super) fn length_in_seconds(self) -> f64 {
+        self.length_in_seconds
     }
 
     /// `17.4s`.
-    pub(super) fn time(self, stamp: Stamp) -> String {
-        format!("{:.1}s", self.at(stamp))
+    pub(super) fn format_time(self, time: Stamp) -> String {
+        format!("{:.1}s", self.seconds_since_start(time))
     }
 
-    /// Position on the axis, 0 to 1.
-    pub(super) fn part(self, stamp: Stamp) -> f64 {
-        (self.at(stamp) / self.seconds).clamp(0.0, 1.0)
+    /// From 0 to 1.
+    pub(super) fn position(self, time: Stamp) -> f64 {
+        (self.seconds_since_start(time) / self.length_in_seconds).clamp(0.0, 1.0)
     }
 
-    /// Left edge and width in percent.
-    pub(super) fn stretch(self, from: Stamp, to: Stamp) -> (String, String) {
-        let (left, right) = (self.part(from), self.part(to));
-        (percent(left), percent((right - left).max(0.000_4)))
+    pub(super) fn x_percent(self, time: Stamp) -> String {
+        format_percent(self.position(time))
     }
 
-    /// The smallest zoom level at which a text fits between these times; 0 if none.
-    pub(super) fn fits(self, text: &str, from: Stamp, to: Stamp) -> u32 {
-        let width = (self.part(to) - self.part(from)) * WIDTH;
+    pub(super) fn width_percent(self, range: TimeRange) -> String {
+        format_percent(self.width(range).max(MIN_WIDTH))
+    }
+
+    /// The smallest zoom level at which a text fits into the range.
+    pub(super) fn zoom_to_fit(self, text: &str, range: TimeRange) -> Option<u32> {
         let letters = u32::try_from(text.chars().count()).unwrap_or(u32::MAX);
-        let wanted = f64::from(letters) * LETTER + AROUND;
-        ZOOMS
+        let needed_pixels = f64::from(letters) * LETTER_PIXELS + TEXT_PADDING_PIXELS;
+        let range_pixels = self.width(range) * AXIS_PIXELS;
+
+        ZOOM_LEVELS
             .into_iter()
-            .find(|zoom| width * f64::from(*zoom) >= wanted)
-            .unwrap_or(0)
+            .find(|zoom| range_pixels * f64::from(*zoom) >= needed_pixels)
     }
 
     /// Position and text of the tick marks at a zoom level.
     pub(super) fn ticks(self, zoom: u32) -> Vec<(String, String)> {
-        let step = step(self.seconds / (10.0 * f64::from(zoom)));
-        let mut ticks = Vec::new();
-        let mut at = 0.0;
+        let step = round_up_step(self.length_in_seconds / (TICKS_WITHOUT_ZOOM * f64::from(zoom)));
         // a number in the last tenth of a step would extend beyond the edge
-        while at <= self.seconds - step * 0.1 {
-            ticks.push((percent(at / self.seconds), seconds(at, step)));
-            at += step;
+        let last_tick = self.length_in_seconds - step * 0.1;
+
+        let mut ticks = Vec::new();
+        let mut seconds = 0.0;
+        while seconds <= last_tick {
+            ticks.push((
+                format_percent(seconds / self.length_in_seconds),
+                format_tick(seconds, step),
+            ));
+            seconds += step;
         }
         ticks
     }
+
+    fn width(self, range: TimeRange) -> f64 {
+        self.position(range.end) - self.position(range.start)
+    }
+
+    fn seconds_since_start(self, time: Stamp) -> f64 {
+        time.since(self.range.start).as_secs_f64()
+    }
 }
 
-/// The next of 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 300, … seconds.
-fn step(least: f64) -> f64 {
-    let steps = [
+/// The next round number of seconds between two ticks.
+fn round_up_step(seconds: f64) -> f64 {
+    const STEPS: [f64; 14] = [
         0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0, 60.0, 120.0, 300.0, 600.0, 1_800.0,
     ];
-    steps
+    const HOUR: f64 = 3_600.0;
+
+    STEPS
         .into_iter()
-        .find(|step| *step >= least)
-        .unwrap_or_else(|| (least / 3_600.0).ceil() * 3_600.0)
+        .find(|step| *step >= seconds)
+        .unwrap_or_else(|| (seconds / HOUR).ceil() * HOUR)
 }
 
 #[expect(
@@ -106,20 +131,21 @@ fn step(least: f64) -> f64 {
     clippy::cast_sign_loss,
     reason = "seconds of a run"
 )]
-fn seconds(at: f64, step: f64) -> String {
+fn format_tick(seconds: f64, step: f64) -> String {
     if step < 1.0 {
-        return format!("{at:.1}s");
+        return format!("{seconds:.1}s");
     }
-    let whole = at.round() as u64;
-    if whole < 120 {
-        format!("{whole}s")
+
+    let seconds = seconds.round() as u64;
+    if seconds < 120 {
+        format!("{seconds}s")
     } else {
-        format!("{}m{:02}", whole / 60, whole % 60)
+        format!("{}m{:02}", seconds / 60, seconds % 60)
     }
 }
 
-fn percent(part: f64) -> String {
-    format!("{:.3}", part * 100.0)
+fn format_percent(fraction: f64) -> String {
+    format!("{:.3}", fraction * 100.0)
 }
 
 #[cfg(test)]
@@ -128,10 +154,10 @@ mod tests {
     use crate::state::fixture::stamp;
 
     #[test]
-    fn an_axis_has_about_ten_marks_for_each_stretch() {
+    fn an_axis_has_about_ten_marks_for_each_zoom_level() {
         for ms in [900, 7_000, 66_000, 180_000, 3_600_000, 40_000_000] {
             let scale = Scale::new(stamp(0), stamp(ms));
-            for zoom in ZOOMS {
+            for zoom in ZOOM_LEVELS {
                 let count = scale.ticks(zoom).len();
                 assert!(
                     count >= 4 && count <= 11 * zoom as usize,
@@ -141,19 +167,26 @@ mod tests {
         }
     }
 
+    fn range(start_ms: u64, end_ms: u64) -> TimeRange {
+        TimeRange::new(stamp(start_ms), stamp(end_ms))
+    }
+
     #[test]
     fn what_lies_outside_is_at_the_edge_and_nothing_is_without_width() {
         let scale = Scale::new(stamp(1_000), stamp(11_000));
-        assert_eq!(
-            scale.stretch(stamp(0), stamp(6_000)),
-            ("0.000".into(), "50.000".into())
-        );
-        assert_eq!(
-            scale.stretch(stamp(20_000), stamp(20_000)),
-            ("100.000".into(), "0.040".into())
-        );
-        assert_eq!(scale.fits("a word", stamp(1_000), stamp(11_000)), 1);
-        assert_eq!(scale.fits("a word", stamp(1_000), stamp(1_200)), 4);
-        assert_eq!(scale.fits("a word", stamp(1_000), stamp(1_001)), 0);
+
+        assert_eq!(scale.x_percent(stamp(0)), "0.000");
+        assert_eq!(scale.width_percent(range(0, 6_000)), "50.000");
+        assert_eq!(scale.x_percent(stamp(20_000)), "100.000");
+        assert_eq!(scale.width_percent(range(20_000, 20_000)), "0.040");
+    }
+
+    #[test]
+    fn text_in_a_shorter_range_needs_more_zoom() {
+        let scale = Scale::new(stamp(1_000), stamp(11_000));
+
+        assert_eq!(scale.zoom_to_fit("a word", range(1_000, 11_000)), Some(1));
+        assert_eq!(scale.zoom_to_fit("a word", range(1_000, 1_200)), Some(4));
+        assert_eq!(scale.zoom_to_fit("a word", range(1_000, 1_001)), None);
     }
 }

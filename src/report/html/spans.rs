@@ -1,18 +1,18 @@
 //! Explains the parts of a join, and where the time of the slowest one went.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use crate::event::SpanKind;
-use crate::state::{Case, ClusterState};
+use crate::report::periods::{join_spans, span_range};
+use crate::state::{Case, ClusterState, NodeState, Stretch};
 use crate::sys::clock::human;
 
 /// A learner serves clients a moment after its start. If it takes longer than this, it hit etcd's publish timeout of 7 s.
-const PUBLISH: Duration = Duration::from_secs(5);
-/// Maximum number of spans to mention in a sentence.
-const MOST_NAMED: usize = 3;
+const MAX_NORMAL_PUBLISH_TIME: Duration = Duration::from_secs(5);
+const MAX_NAMED_SPANS: usize = 3;
 
-/// The description of a span.
-pub(super) fn words(kind: SpanKind) -> &'static str {
+pub(super) fn describe_span_kind(kind: SpanKind) -> &'static str {
     match kind {
         SpanKind::Join => "from kubeadm's start to Ready",
         SpanKind::Preflight => "kubeadm's preflight checks",
@@ -37,95 +37,99 @@ pub(super) fn words(kind: SpanKind) -> &'static str {
     }
 }
 
-/// Is this etcd's publish timeout?
-pub(super) fn is_late(kind: SpanKind, took: Duration) -> bool {
-    kind == SpanKind::EtcdPublish && took >= PUBLISH
+pub(super) fn is_publish_timeout(span: &Stretch) -> bool {
+    span.kind == SpanKind::EtcdPublish && span.took >= MAX_NORMAL_PUBLISH_TIME
 }
 
 /// Who was Ready last, and where the time of its join went, longest part first.
-pub(super) fn sentence(cluster: &ClusterState, case: &Case) -> Option<String> {
-    let joins = cluster.nodes.iter().filter_map(|(node, state)| {
-        Some((
-            node,
-            state,
-            state
-                .spans
-                .iter()
-                .rfind(|(span, _)| span.kind == SpanKind::Join)?,
-        ))
-    });
-    let (node, state, (whole, _)) =
-        joins.max_by_key(|(.., (whole, _))| whole.began.after(whole.took))?;
-    // failed joins are explained elsewhere
-    if state
-        .kubeadm
+pub(super) fn describe_last_join(cluster: &ClusterState, case: &Case) -> Option<String> {
+    let (name, node, join) = cluster
+        .nodes
         .iter()
-        .any(|run| run.join_ended().is_some() && !run.passed())
-    {
+        .filter_map(|(name, node)| Some((name, node, latest_join(node)?)))
+        .max_by_key(|(_, _, join)| span_range(join).end)?;
+    // failed joins are explained elsewhere
+    if has_failed_join(node) {
         return None;
     }
-    let within = |began| whole.began <= began && began <= whole.began.after(whole.took);
-    let mut parts: Vec<_> = state
-        .spans
+
+    let parts: Vec<String> = longest_parts(node, join)
         .iter()
-        .map(|(span, _)| span)
-        .filter(|span| span.kind != SpanKind::Join && within(span.began))
-        .collect();
-    parts.sort_by_key(|span| std::cmp::Reverse(span.took));
-    let named: Vec<String> = parts
-        .iter()
-        .take(MOST_NAMED)
         .map(|span| format!("{} {}", span.kind.as_str(), human(span.took)))
         .collect();
-    (!named.is_empty()).then(|| {
-        format!(
-            "{} was the last node to become Ready, after {}: {}",
-            case.short(node),
-            human(whole.took),
-            named.join(", ")
-        )
-    })
+    if parts.is_empty() {
+        return None;
+    }
+
+    Some(format!(
+        "{} was the last node to become Ready, after {}: {}",
+        case.short(name),
+        human(join.took),
+        parts.join(", ")
+    ))
+}
+
+fn latest_join(node: &NodeState) -> Option<&Stretch> {
+    join_spans(node).rfind(|span| span.kind == SpanKind::Join)
+}
+
+fn has_failed_join(node: &NodeState) -> bool {
+    node.kubeadm
+        .iter()
+        .any(|run| run.join_ended().is_some() && !run.passed())
+}
+
+fn longest_parts<'a>(node: &'a NodeState, join: &Stretch) -> Vec<&'a Stretch> {
+    let mut parts: Vec<&Stretch> = join_spans(node)
+        .filter(|span| span.kind != SpanKind::Join && span_range(join).contains(span.began))
+        .collect();
+    parts.sort_by_key(|span| Reverse(span.took));
+    parts.truncate(MAX_NAMED_SPANS);
+    parts
 }
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use crate::event::{Event, SpanKind};
+    use super::*;
+    use crate::event::Event;
     use crate::state::fixture::{Script, run_of, stamp};
+
+    fn span_event(node: &str, span: SpanKind, start_ms: u64, duration_ms: u64) -> Event {
+        Event::Span {
+            node: node.into(),
+            span,
+            began: stamp(start_ms),
+            took: Duration::from_millis(duration_ms),
+        }
+    }
+
+    fn publish_join(script: &mut Script, node: &str, start_ms: u64, parts_ms: [u64; 3]) {
+        let kinds = [SpanKind::Prepare, SpanKind::SlotWait, SpanKind::Rest];
+        let mut now_ms = start_ms;
+        for (kind, duration_ms) in kinds.into_iter().zip(parts_ms) {
+            script.publish(span_event(node, kind, now_ms, duration_ms));
+            now_ms += duration_ms;
+        }
+        script.publish(span_event(
+            node,
+            SpanKind::Join,
+            start_ms,
+            now_ms - start_ms,
+        ));
+    }
 
     #[test]
     fn the_last_join_is_explained_by_its_longest_parts() {
         let mut script = Script::new();
         script.start_case(&[("join", 300)]);
-        for (node, from, parts) in [
-            ("cp-2", 0, [9_000, 1, 2]),
-            ("cp-3", 100, [1_000, 7_500, 2_000]),
-        ] {
-            let mut at = from;
-            for (span, ms) in [SpanKind::Prepare, SpanKind::SlotWait, SpanKind::Rest]
-                .into_iter()
-                .zip(parts)
-            {
-                script.publish(Event::Span {
-                    node: node.into(),
-                    span,
-                    began: stamp(at),
-                    took: Duration::from_millis(ms),
-                });
-                at += ms;
-            }
-            script.publish(Event::Span {
-                node: node.into(),
-                span: SpanKind::Join,
-                began: stamp(from),
-                took: Duration::from_millis(at - from),
-            });
-        }
-        let state = run_of(&script);
-        let said = super::sentence(&state.cluster, state.case.as_ref().expect("a case"));
+        publish_join(&mut script, "cp-2", 0, [9_000, 1, 2]);
+        publish_join(&mut script, "cp-3", 100, [1_000, 7_500, 2_000]);
+        let run = run_of(&script);
+
+        let sentence = describe_last_join(&run.cluster, run.case.as_ref().expect("a case"));
+
         assert_eq!(
-            said.as_deref(),
+            sentence.as_deref(),
             Some(
                 "cp-3 was the last node to become Ready, after 10.5s: slot-wait 7.5s, rest 2.0s, prepare 1.0s"
             )

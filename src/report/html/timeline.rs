@@ -2,129 +2,39 @@
 //! spans.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::Serialize;
-use serde_json::{Value, json};
 
-use super::highlights::learner;
-use super::scale::{Scale, ZOOMS};
-use super::spans;
-use crate::event::{MemberId, Moment, SpanKind, Work};
-use crate::report::terminal::event_text::moment as said;
+use super::badge::StatusClass;
+use super::lanes::{LANE_GAP, LOW_LANE, LabelStyle, Lanes, TALL_LANE, assign_rows};
+use super::scale::{Scale, ZOOM_LEVELS};
+use super::spans::{describe_span_kind, is_publish_timeout};
+use crate::event::{FaultMoment, MemberId, Moment, SpanKind, Work};
+use crate::report::case_queries::all_verdicts;
+use crate::report::periods::{
+    has_leader, join_spans, kubeadm_phases, leader_node, leader_terms, learner_period,
+    milestone_time, milestones_by_time, span_range, task_period, unanswered_periods,
+};
+use crate::report::terminal::event_text::fault_change_line;
 use crate::state::{
     Case, Client, ClusterState, KubeadmRun, Life, NodeState, State, Task, TaskState,
 };
 use crate::sys::clock::{Stamp, human};
-use crate::text::style;
+use crate::sys::time_range::TimeRange;
 
-/// Heights in pixels.
-const AXIS: u32 = 22;
-const ROW: u32 = 20;
-const LOW: u32 = 15;
-const GAP: u32 = 3;
-const BETWEEN: u32 = 10;
-/// Maximum number of nodes to show below the learner slot; each also waits on its own lane.
-const MOST_WAITING: u32 = 6;
+/// In pixels.
+const SPACE_ABOVE_NODE: u32 = 10;
+/// Rows of nodes below the learner slot. More are not needed, because each node also waits on its own lane.
+const MAX_WAITING_ROWS: u32 = 6;
+const LEADER_COLOURS: usize = 4;
 
-/// A period of time.
-#[derive(Serialize)]
-struct Bar {
-    x: String,
-    w: String,
-    y: u32,
-    h: u32,
-    class: String,
-    text: String,
-    title: String,
-    /// The smallest zoom level at which the text fits; 0 if none.
-    z: u32,
-}
-
-struct Drawing<'a> {
-    case: &'a Case,
-    /// The cluster that is drawn.
-    cluster: &'a ClusterState,
-    scale: Scale,
-    /// The current lane: its top and its height.
-    lane: (u32, u32),
-    /// The top of the next lane.
-    y: u32,
-    labels: Vec<Value>,
-    bars: Vec<Bar>,
-    /// Moments on a lane.
-    flags: Vec<Value>,
-}
-
-pub(super) fn timeline(state: &State, case: &Case, scale: Scale) -> Value {
-    let cluster = &state.cluster;
-    let mut drawing = Drawing {
-        case,
-        cluster,
-        scale,
-        lane: (0, 0),
-        y: AXIS,
-        labels: Vec::new(),
-        bars: Vec::new(),
-        flags: Vec::new(),
-    };
-    drawing.tasks();
-    let marks_y = drawing.y;
-    let marks = drawing.marks();
-    for cluster in state.clusters() {
-        drawing.cluster = cluster;
-        drawing.faults();
-        drawing.leader();
-        drawing.slot();
-        drawing.clients();
-        for (name, node) in cluster.sorted() {
-            drawing.node(name, node);
-        }
-    }
-    let any = |found: fn(&NodeState) -> bool| cluster.nodes.values().any(found);
-    let missing = [
-        // clusters with only etcd have no joins
-        (
-            any(|node| !node.spans.is_empty()) || !any(|node| !node.kubeadm.is_empty()),
-            "spans of the joins",
-        ),
-        (
-            !cluster.clients.is_empty(),
-            "client calls (write gaps are unknown)",
-        ),
-        (!cluster.terms.is_empty(), "leaders and terms"),
-    ];
-    let Drawing {
-        y,
-        labels,
-        bars,
-        flags,
-        ..
-    } = drawing;
-    let class = |class: &str| {
-        bars.iter()
-            .any(|bar| bar.class.split(' ').any(|word| word == class))
-    };
-    json!({
-        "height": y + AXIS,
-        // the kinds of bars that occur
-        "legend": LEGEND.iter().filter(|(name, _)| class(name)).collect::<Vec<_>>(),
-        "explains": class("late").then_some(PUBLISH_TIMEOUT).into_iter().collect::<Vec<_>>(),
-        "about": format!("{} nodes over {:.0} seconds; the tables below contain the same data", cluster.nodes.len(), scale.seconds()),
-        "labels": labels,
-        "bars": bars,
-        "flags": flags,
-        "marks": marks,
-        "marks_y": marks_y,
-        "scales": ZOOMS.map(|zoom| (zoom, scale.ticks(zoom))),
-        "missing": missing.into_iter().filter(|(there, _)| !there).map(|(_, what)| what).collect::<Vec<_>>(),
-    })
-}
-
-/// Explains bars of this kind (docs/findings/etcd-publish-timeout.md).
-const PUBLISH_TIMEOUT: &str = "publish timeout: a new etcd member serves clients only after it has seen its own name published. After etcd has \
+/// Explains bars of the class `late` (docs/findings/etcd-publish-timeout.md).
+const PUBLISH_TIMEOUT_EXPLANATION: &str = "publish timeout: a new etcd member serves clients only after it has seen its own name published. After etcd has \
     compacted its log, the new member receives that within a snapshot, does not notice, and publishes again after 7s. Until then it may be promoted \
     and its metrics work, but clients wait, and kube-apiserver on the same node cannot start.";
 
+/// CSS classes of bars, and what they mean.
 const LEGEND: [(&str, &str); 22] = [
     ("f-armed", "fault waiting for its trigger"),
     ("f-done", "fault active"),
@@ -150,495 +60,605 @@ const LEGEND: [(&str, &str); 22] = [
     ("w-unknown", "call with unknown result"),
 ];
 
+/// The serialized names are those that `timeline.html` reads.
+#[derive(Serialize)]
+pub(super) struct Timeline {
+    height: u32,
+    #[serde(flatten)]
+    lanes: Lanes,
+    marks: Vec<EvidenceMark>,
+    marks_y: u32,
+    #[serde(rename = "scales")]
+    ticks_by_zoom: [(u32, Vec<(String, String)>); ZOOM_LEVELS.len()],
+    /// Only the classes that occur.
+    legend: Vec<(&'static str, &'static str)>,
+    #[serde(rename = "explains")]
+    explanations: Vec<&'static str>,
+    #[serde(rename = "missing")]
+    not_recorded: Vec<&'static str>,
+    /// For screen readers.
+    #[serde(rename = "about")]
+    description: String,
+}
+
+impl Timeline {
+    pub(super) fn new(run: &State, case: &Case, scale: Scale) -> Self {
+        let mut lanes = Lanes::new(scale);
+        draw_tasks(&mut lanes, case, scale);
+
+        let marks = evidence_marks(case, scale);
+        let marks_y = lanes.next_y();
+        if !marks.is_empty() {
+            lanes.start_lane("evidence", LabelStyle::Head, LOW_LANE);
+        }
+
+        for cluster in run.clusters() {
+            ClusterPainter::new(&mut lanes, cluster, case, scale).draw();
+        }
+
+        let mut legend = LEGEND.to_vec();
+        legend.retain(|(class, _)| lanes.has_bar_of_class(class));
+        let mut explanations = Vec::new();
+        if lanes.has_bar_of_class("late") {
+            explanations.push(PUBLISH_TIMEOUT_EXPLANATION);
+        }
+
+        Self {
+            height: lanes.total_height(),
+            lanes,
+            marks,
+            marks_y,
+            ticks_by_zoom: ZOOM_LEVELS.map(|zoom| (zoom, scale.ticks(zoom))),
+            legend,
+            explanations,
+            not_recorded: list_not_recorded(&run.cluster),
+            description: format!(
+                "{} nodes over {:.0} seconds; the tables below contain the same data",
+                run.cluster.nodes.len(),
+                scale.length_in_seconds()
+            ),
+        }
+    }
+}
+
 /// Left edge and width of tasks as background bands; tasks of a group are covered by the group's band.
-pub(super) fn bands(case: &Case, scale: Scale) -> Vec<(String, String)> {
-    let ran = case
-        .tasks
-        .iter()
-        .filter(|task| task.plan.group.is_none())
-        .filter_map(|task| task.ran);
-    ran.map(|(from, to)| scale.stretch(from, to.unwrap_or(scale.last())))
+pub(super) fn task_bands(case: &Case, scale: Scale) -> Vec<(String, String)> {
+    started_tasks(case, scale)
+        .filter(|(task, _)| task.plan.group.is_none())
+        .map(|(_, range)| (scale.x_percent(range.start), scale.width_percent(range)))
         .collect()
 }
 
-impl Drawing<'_> {
-    /// Begins a lane.
-    fn lane(&mut self, text: &str, class: &str, h: u32) {
-        self.labels
-            .push(json!({"y": self.y, "h": h, "text": text, "class": class}));
-        self.lane = (self.y, h);
-        self.y += h + GAP;
+fn started_tasks(case: &Case, scale: Scale) -> impl Iterator<Item = (&Task, TimeRange)> {
+    case.tasks
+        .iter()
+        .filter_map(move |task| Some((task, task_period(task)?.closed_at(scale.end()))))
+}
+
+fn list_not_recorded(cluster: &ClusterState) -> Vec<&'static str> {
+    let has_spans = cluster.nodes.values().any(|node| !node.spans.is_empty());
+    let has_run_kubeadm = cluster.nodes.values().any(|node| !node.kubeadm.is_empty());
+
+    let mut missing = Vec::new();
+    // clusters with only etcd have no joins
+    if has_run_kubeadm && !has_spans {
+        missing.push("spans of the joins");
+    }
+    if cluster.clients.is_empty() {
+        missing.push("client calls (write gaps are unknown)");
+    }
+    if cluster.terms.is_empty() {
+        missing.push("leaders and terms");
+    }
+    missing
+}
+
+fn draw_tasks(lanes: &mut Lanes, case: &Case, scale: Scale) {
+    lanes.start_lane("tasks", LabelStyle::Head, TALL_LANE);
+
+    let rows = assign_rows(started_tasks(case, scale).map(|(_, range)| range));
+    for ((task, range), row) in started_tasks(case, scale).zip(rows) {
+        let class = match &task.state {
+            _ if task.failed() => "t-fail",
+            TaskState::Ended { outcome, .. } if outcome.passed() => "t-pass",
+            _ => "t-other",
+        };
+        let tooltip = format!("task {}: {}", task.plan.name, task.plan.what);
+
+        lanes.select_row(row);
+        lanes.add_bar(range, class, &task.plan.name, &tooltip);
+    }
+    lanes.add_space(LANE_GAP);
+}
+
+/// A sample that a verdict refers to.
+#[derive(Serialize)]
+struct EvidenceMark {
+    seq: u64,
+    x: String,
+    class: StatusClass,
+    title: String,
+    /// The smallest zoom level at which its number fits before the next mark; 0 if none.
+    #[serde(rename = "z")]
+    text_zoom: u32,
+}
+
+/// By time. A sample that several verdicts refer to is shown for the first of them.
+fn evidence_marks(case: &Case, scale: Scale) -> Vec<EvidenceMark> {
+    let mut samples = BTreeMap::new();
+    for check in all_verdicts(case) {
+        for evidence in &check.shown {
+            if let Some((time, text)) = &evidence.sample {
+                samples
+                    .entry((*time, evidence.seq))
+                    .or_insert((text, &check.judgement));
+            }
+        }
     }
 
-    /// Adds a bar to the current lane.
-    fn bar(&mut self, (from, to): (Stamp, Stamp), class: &str, text: &str, title: &str) {
-        let (x, w) = self.scale.stretch(from, to);
-        let times = format!(
-            "{title}\n{} to {} ({})",
-            self.scale.time(from),
-            self.scale.time(to),
-            human(to.since(from))
-        );
-        let (lane, z) = (self.lane, self.scale.fits(text, from, to));
-        self.bars.push(Bar {
-            x,
-            w,
-            y: lane.0,
-            h: lane.1,
-            class: class.to_owned(),
-            text: text.to_owned(),
-            title: times,
-            z,
+    let mut marks = Vec::new();
+    let mut samples = samples.into_iter().peekable();
+    while let Some(((time, seq), (text, judgement))) = samples.next() {
+        let next_time = samples.peek().map_or(scale.end(), |((time, _), _)| *time);
+        let text_zoom = scale.zoom_to_fit(&format!(" {seq}"), TimeRange::new(time, next_time));
+
+        marks.push(EvidenceMark {
+            seq,
+            x: scale.x_percent(time),
+            class: StatusClass::for_verdict(judgement.verdict),
+            title: format!(
+                "event {seq} at {}: {text}\nshows: {}",
+                scale.format_time(time),
+                judgement.name
+            ),
+            text_zoom: text_zoom.unwrap_or(0),
         });
     }
+    marks
+}
 
-    fn tasks(&mut self) {
-        let ran: Vec<(&Task, (Stamp, Stamp))> = self
-            .case
-            .tasks
+/// Draws the lanes of one cluster.
+struct ClusterPainter<'a> {
+    lanes: &'a mut Lanes,
+    cluster: &'a ClusterState,
+    case: &'a Case,
+    scale: Scale,
+    /// The end of observation: of the case, or of the cluster if a step deleted it.
+    end: Stamp,
+}
+
+/// A node waits for the learner slot.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SlotWait {
+    range: TimeRange,
+    node: String,
+    text: String,
+}
+
+impl<'a> ClusterPainter<'a> {
+    fn new(lanes: &'a mut Lanes, cluster: &'a ClusterState, case: &'a Case, scale: Scale) -> Self {
+        let deletion = cluster
+            .works
             .iter()
-            .filter_map(|task| {
-                task.ran
-                    .map(|(from, to)| (task, (from, to.unwrap_or(self.scale.last()))))
-            })
-            .collect();
-        let (rows, lines) = pack(ran.iter().map(|(_, time)| *time));
-        let top = self.y;
-        self.lane("tasks", "head", ROW);
-        for ((task, time), row) in ran.into_iter().zip(rows) {
-            let class = match &task.state {
-                _ if task.failed() => "t-fail",
-                TaskState::Ended { outcome, .. } if outcome.passed() => "t-pass",
-                _ => "t-other",
-            };
-            self.lane.0 = top + row * (ROW + GAP);
-            self.bar(
-                time,
-                class,
-                &task.plan.name,
-                &format!("task {}: {}", task.plan.name, task.plan.what),
-            );
+            .filter(|(work, ..)| *work == Work::Delete)
+            .map(|(_, start, _)| *start)
+            .max();
+        Self {
+            lanes,
+            cluster,
+            case,
+            scale,
+            end: deletion.unwrap_or(scale.end()),
         }
-        self.y = top + lines.max(1) * (ROW + GAP) + GAP;
     }
 
-    /// The samples that verdicts refer to.
-    fn marks(&mut self) -> Vec<Value> {
-        let mut found: BTreeMap<(Stamp, u64), (&'static str, String)> = BTreeMap::new();
-        for seen in self
-            .case
-            .tasks
-            .iter()
-            .flat_map(|task| &task.verdicts)
-            .chain(&self.case.invariants)
-        {
-            for shown in &seen.shown {
-                let Some((at, text)) = &shown.sample else {
-                    continue;
-                };
-                let title = format!(
-                    "event {} at {}: {text}\nshows: {}",
-                    shown.seq,
-                    self.scale.time(*at),
-                    seen.judgement.name
-                );
-                found
-                    .entry((*at, shown.seq))
-                    .or_insert((style::class(seen.judgement.verdict), title));
-            }
+    fn draw(mut self) {
+        self.draw_faults();
+        self.draw_leaders();
+        self.draw_learner_slot();
+        for (name, client) in &self.cluster.clients {
+            self.draw_client(name, client);
         }
-        let ends: Vec<Stamp> = found
-            .keys()
-            .skip(1)
-            .map(|(at, _)| *at)
-            .chain([self.scale.last()])
-            .collect();
-        let mut marks = Vec::new();
-        for (((at, seq), (class, title)), next) in found.into_iter().zip(ends) {
-            let z = self.scale.fits(&format!(" {seq}"), at, next);
-            marks.push(json!({"seq": seq, "x": self.scale.stretch(at, at).0, "class": class, "title": title, "z": z}));
+        for (name, node) in self.cluster.sorted() {
+            self.draw_node(name, node);
         }
-        if !marks.is_empty() {
-            self.lane("evidence", "head", LOW);
-        }
-        marks
     }
 
-    /// Each fault on its own line: waiting for its trigger, then active.
-    fn faults(&mut self) {
+    /// Each fault has a lane, on which it waits for its trigger and then is active.
+    fn draw_faults(&mut self) {
         for fault in &self.cluster.faults.all {
-            let end = fault.ended.unwrap_or_else(|| self.watched());
-            let said: Vec<String> = fault
-                .moments
-                .iter()
-                .map(|(at, moment)| {
-                    format!("{}: {}", self.scale.time(*at), said(&fault.what, moment).1)
-                })
-                .collect();
-            let title = format!("fault {}\n{}", fault.id, said.join("\n"));
-            self.lane(&format!("fault {}", fault.id), "head", LOW);
-            self.bar(
-                (fault.armed, fault.began.unwrap_or(end)),
-                "f-armed",
-                "",
-                &title,
-            );
-            if let Some(began) = fault.began {
-                self.bar((began, end), "f-done", &fault.id, &title);
+            let label = format!("fault {}", fault.id);
+            let changes = self.describe_fault_changes(&fault.what, &fault.moments);
+            let tooltip = format!("{label}\n{changes}");
+            self.lanes.start_lane(&label, LabelStyle::Head, LOW_LANE);
+
+            let end = fault.ended.unwrap_or(self.end);
+            let armed = TimeRange::new(fault.armed, fault.began.unwrap_or(end));
+            self.lanes.add_bar(armed, "f-armed", "", &tooltip);
+            if let Some(start) = fault.began {
+                let active = TimeRange::new(start, end);
+                self.lanes.add_bar(active, "f-done", &fault.id, &tooltip);
             }
         }
     }
 
-    fn leader(&mut self) {
+    fn describe_fault_changes(&self, fault: &str, changes: &[(Stamp, FaultMoment)]) -> String {
+        let mut lines = Vec::new();
+        for (time, change) in changes {
+            let text = fault_change_line(fault, change).text;
+            lines.push(format!("{}: {text}", self.scale.format_time(*time)));
+        }
+        lines.join("\n")
+    }
+
+    fn draw_leaders(&mut self) {
         if self.cluster.terms.is_empty() {
             return;
         }
-        self.lane("leader, term", "head", LOW);
-        let mut known = Vec::new();
-        for (at, reign) in self.cluster.terms.iter().enumerate() {
-            let to = self
-                .cluster
-                .terms
-                .get(at + 1)
-                .map_or(self.watched(), |next| next.from);
-            if reign.leader == MemberId(0) {
-                self.bar(
-                    (reign.from, to),
+        self.lanes
+            .start_lane("leader, term", LabelStyle::Head, LOW_LANE);
+
+        let mut colours: BTreeMap<MemberId, usize> = BTreeMap::new();
+        for (term, period) in leader_terms(self.cluster) {
+            let range = period.closed_at(self.end);
+            if !has_leader(term) {
+                self.lanes.add_bar(
+                    range,
                     "w-fail",
                     "no leader",
                     "no answering member knows a leader",
                 );
                 continue;
             }
-            let place = known
-                .iter()
-                .position(|id| *id == reign.leader)
-                .unwrap_or_else(|| {
-                    known.push(reign.leader);
-                    known.len() - 1
-                });
-            let owner = self
-                .cluster
-                .lives
-                .get(&reign.leader)
-                .and_then(|life| life.node.as_deref());
-            let who = owner.map_or_else(|| reign.leader.to_string(), |name| self.brief(name));
-            let text = format!("{who}, term {}", reign.term);
-            self.bar(
-                (reign.from, to),
-                &format!("lead l{}", place % 4),
+
+            let next_colour = colours.len() % LEADER_COLOURS;
+            let colour = *colours.entry(term.leader).or_insert(next_colour);
+            let leader = match leader_node(self.cluster, term) {
+                Some(node) => self.abbreviate(node),
+                None => term.leader.to_string(),
+            };
+            let text = format!("{leader}, term {}", term.term);
+            self.lanes.add_bar(
+                range,
+                &format!("lead l{colour}"),
                 &text,
                 &format!("leader {text}"),
             );
         }
     }
 
-    /// `cp2` for `control-plane-2`, as in selectors.
-    fn brief(&self, name: &str) -> String {
-        let cluster = self
-            .case
-            .cluster
-            .as_ref()
-            .map(|cluster| format!("{cluster}-"))
-            .unwrap_or_default();
-        name.replace(&cluster, "").replace("control-plane-", "cp")
-    }
-
-    /// The end of observation: a `delete` step also ends the cluster.
-    fn watched(&self) -> Stamp {
-        let gone = self
-            .cluster
-            .works
-            .iter()
-            .filter(|work| work.0 == Work::Delete)
-            .map(|work| work.1);
-        gone.max().unwrap_or(self.scale.last())
-    }
-
-    fn slot(&mut self) {
-        let held: Vec<((Stamp, Stamp), String)> = self
+    fn draw_learner_slot(&mut self) {
+        let learners: Vec<_> = self
             .cluster
             .lives
             .values()
-            .filter_map(|life| Some((learner(life, self.watched())?, self.owner(life))))
+            .filter_map(|member| Some((member, learner_period(member)?)))
             .collect();
-        if held.is_empty() {
+        if learners.is_empty() {
             return;
         }
-        self.lane("learner slot", "head", LOW);
-        for (time, who) in &held {
-            self.bar(
-                *time,
-                "m-learner",
-                who,
-                &format!("{who} holds the learner slot"),
-            );
+
+        self.lanes
+            .start_lane("learner slot", LabelStyle::Head, LOW_LANE);
+        for (member, period) in learners {
+            let name = match &member.node {
+                Some(node) => self.abbreviate(node),
+                None => "?".to_owned(),
+            };
+            let tooltip = format!("{name} holds the learner slot");
+            self.lanes
+                .add_bar(period.closed_at(self.end), "m-learner", &name, &tooltip);
         }
-        let mut waits: Vec<(Stamp, Stamp, String, String)> = Vec::new();
-        for (name, node) in &self.cluster.nodes {
-            let short = self.brief(name);
-            waits.extend(
-                self.waits(name, node)
-                    .into_iter()
-                    .map(|(from, to, why)| (from, to, short.clone(), format!("{short} {why}"))),
-            );
-        }
+        self.draw_waiting_nodes();
+    }
+
+    fn draw_waiting_nodes(&mut self) {
+        let mut waits: Vec<SlotWait> = self
+            .cluster
+            .nodes
+            .iter()
+            .flat_map(|(name, node)| self.slot_waits(name, node))
+            .collect();
         if waits.is_empty() {
             return;
         }
         waits.sort();
-        let (rows, lines) = pack(waits.iter().map(|wait| (wait.0, wait.1)));
-        let top = self.y;
-        self.lane(
-            if lines > MOST_WAITING {
-                "waiting (some)"
-            } else {
-                "waiting"
-            },
-            "sub",
-            LOW,
-        );
-        for ((from, to, text, title), row) in waits
-            .iter()
-            .zip(rows)
-            .filter(|(_, row)| *row < MOST_WAITING)
-        {
-            self.lane.0 = top + row * (LOW + GAP);
-            self.bar((*from, *to), "waits", text, title);
-        }
-        self.y = top + lines.min(MOST_WAITING) * (LOW + GAP);
-    }
 
-    fn owner(&self, life: &Life) -> String {
-        life.node
-            .as_deref()
-            .map_or_else(|| "?".to_owned(), |name| self.brief(name))
-    }
-
-    /// When a node waited for the learner slot: from its span, else from the first refusal until its member was added.
-    fn waits(&self, name: &str, node: &NodeState) -> Vec<(Stamp, Stamp, String)> {
-        let lives = self
-            .cluster
-            .lives
-            .values()
-            .filter(|life| life.node.as_deref() == Some(name));
-        let announced: Vec<Stamp> = lives
-            .filter_map(|life| Some(life.sight(Moment::Announced)?.at))
-            .collect();
-        let wait = |run: &KubeadmRun| {
-            let (from, times) = run.refused?;
-            let to = announced
-                .iter()
-                .copied()
-                .filter(|at| *at >= from)
-                .min()
-                .or(run.ended)
-                .unwrap_or(self.scale.last());
-            Some((from, to, format!("waiting, refused {times}×")))
+        let rows = assign_rows(waits.iter().map(|wait| wait.range));
+        let do_all_fit = rows.iter().all(|row| *row < MAX_WAITING_ROWS);
+        let label = if do_all_fit {
+            "waiting"
+        } else {
+            "waiting (some)"
         };
-        node.kubeadm.iter().filter_map(wait).collect()
+        self.lanes.start_lane(label, LabelStyle::Sub, LOW_LANE);
+
+        for (wait, row) in waits.iter().zip(rows) {
+            if row < MAX_WAITING_ROWS {
+                let tooltip = format!("{} {}", wait.node, wait.text);
+                self.lanes.select_row(row);
+                self.lanes
+                    .add_bar(wait.range, "waits", &wait.node, &tooltip);
+            }
+        }
     }
 
-    fn clients(&mut self) {
-        for (name, client) in &self.cluster.clients {
-            let (Some(first), Some(last)) = (client.calls.first(), client.ended) else {
+    /// A wait lasts from etcd's first refusal until the node's member is added, or else until kubeadm ends.
+    fn slot_waits(&self, name: &str, node: &NodeState) -> Vec<SlotWait> {
+        let mut waits = Vec::new();
+        for run in &node.kubeadm {
+            let Some((first_refusal, refusals)) = run.refused else {
                 continue;
             };
-            let (from, to) = (first.began, last);
-            let word = if client.writes { "writes" } else { "reads" };
-            self.lane(&self.brief(name), "sub", LOW);
-            // after the last success no bar is green, whether calls failed or none was made
-            let good = client.succeeded.unwrap_or(from);
-            self.bar((from, good), "w-ok", "", &about_client(name, client, word));
-            if good < to {
-                self.bar(
-                    (good, to),
-                    "w-gap",
-                    &human(to.since(good)),
-                    &format!("{name}: no more successful {word}"),
-                );
-            }
-            for (from, to) in &client.gaps {
-                self.bar(
-                    (*from, *to),
-                    "w-gap",
-                    &human(to.since(*from)),
-                    &format!("{name}: no successful {word}"),
-                );
-            }
-            for (call, times) in &client.failures {
-                let class = if call.unknown { "w-unknown" } else { "w-fail" };
-                let times = if *times > 1 {
-                    format!("{times} calls, the first: ")
-                } else {
-                    String::new()
-                };
-                self.bar(
-                    (call.began, call.ended),
-                    class,
-                    "",
-                    &format!("{name}: {times}{}", call.why.as_deref().unwrap_or_default()),
-                );
-            }
+
+            let added = self
+                .members_on(name)
+                .into_iter()
+                .filter_map(|member| milestone_time(member, Moment::Announced))
+                .filter(|time| *time >= first_refusal)
+                .min();
+            let end = added.or(run.ended).unwrap_or(self.scale.end());
+            waits.push(SlotWait {
+                range: TimeRange::new(first_refusal, end),
+                node: self.abbreviate(name),
+                text: format!("waiting, refused {refusals}×"),
+            });
+        }
+        waits
+    }
+
+    fn draw_client(&mut self, name: &str, client: &Client) {
+        let (Some(first_call), Some(end)) = (client.calls.first(), client.ended) else {
+            return;
+        };
+        let operations = if client.writes { "writes" } else { "reads" };
+        self.lanes
+            .start_lane(&self.abbreviate(name), LabelStyle::Sub, LOW_LANE);
+
+        // after the last success no bar is green, whether calls failed or none was made
+        let last_success = client.succeeded.unwrap_or(first_call.began);
+        let successful = TimeRange::new(first_call.began, last_success);
+        self.lanes.add_bar(
+            successful,
+            "w-ok",
+            "",
+            &describe_client(name, client, operations),
+        );
+        if last_success < end {
+            self.draw_gap(
+                TimeRange::new(last_success, end),
+                &format!("{name}: no more successful {operations}"),
+            );
+        }
+
+        for &(start, end) in &client.gaps {
+            self.draw_gap(
+                TimeRange::new(start, end),
+                &format!("{name}: no successful {operations}"),
+            );
+        }
+        self.draw_failed_calls(name, client);
+    }
+
+    fn draw_gap(&mut self, gap: TimeRange, tooltip: &str) {
+        self.lanes
+            .add_bar(gap, "w-gap", &human(gap.duration()), tooltip);
+    }
+
+    fn draw_failed_calls(&mut self, name: &str, client: &Client) {
+        for (call, count) in &client.failures {
+            let class = if call.unknown { "w-unknown" } else { "w-fail" };
+            let error = call.why.as_deref().unwrap_or_default();
+            let tooltip = if *count > 1 {
+                format!("{name}: {count} calls, the first: {error}")
+            } else {
+                format!("{name}: {error}")
+            };
+            self.lanes
+                .add_bar(TimeRange::new(call.began, call.ended), class, "", &tooltip);
         }
     }
 
-    fn node(&mut self, name: &str, node: &NodeState) {
-        self.y += BETWEEN;
-        self.lane(self.case.short(name), "node", ROW);
-        for (work, began, took) in &node.works {
-            let (text, title) = match work {
+    fn draw_node(&mut self, name: &str, node: &NodeState) {
+        self.lanes.add_space(SPACE_ABOVE_NODE);
+        self.lanes
+            .start_lane(self.case.short(name), LabelStyle::Node, TALL_LANE);
+        self.draw_node_start(node);
+        for run in &node.kubeadm {
+            self.draw_kubeadm_run(run);
+        }
+
+        self.draw_member_lane(name, node);
+        self.draw_spans_lane(node);
+    }
+
+    fn draw_node_start(&mut self, node: &NodeState) {
+        for &(work, start, took) in &node.works {
+            let (text, tooltip) = match work {
                 Work::CreateNode => ("create", "creating the container"),
                 Work::Boot => ("boot", "boots, up to containerd's socket"),
                 // their phases are shown instead
                 _ => continue,
             };
-            self.bar((*began, began.after(*took)), "k-boot", text, title);
-        }
-        for run in &node.kubeadm {
-            self.kubeadm(run);
-        }
-        self.member(name, node);
-        if !node.spans.is_empty() {
-            self.lane("spans", "sub", LOW);
-            // the whole join would cover its parts
-            for (span, _) in node
-                .spans
-                .iter()
-                .filter(|(span, _)| span.kind != SpanKind::Join)
-            {
-                let word = span.kind.as_str();
-                let (class, text) = if spans::is_late(span.kind, span.took) {
-                    (" late", "publish timeout")
-                } else {
-                    ("", word)
-                };
-                let title = format!("span {word}: {}", spans::words(span.kind));
-                self.bar(
-                    (span.began, span.began.after(span.took)),
-                    &format!("s-span s-{word}{class}"),
-                    text,
-                    &title,
-                );
-            }
+            self.lanes.add_bar(
+                TimeRange::new(start, start.after(took)),
+                "k-boot",
+                text,
+                tooltip,
+            );
         }
     }
 
-    fn kubeadm(&mut self, run: &KubeadmRun) {
-        let end = run.ended.unwrap_or_else(|| self.watched());
-        let command = &run.command;
-        let first = run.phases.first().map_or(end, |(_, seen)| *seen);
-        self.bar(
-            (run.began, first),
-            "k-other",
-            "",
-            &format!("kubeadm {command} starts"),
-        );
-        for (at, (phase, seen)) in run.phases.iter().enumerate() {
-            let to = run.phases.get(at + 1).map_or(end, |(_, next)| *next);
-            self.bar(
-                (*seen, to),
-                kind(phase),
-                phase,
-                &format!("kubeadm {command}: {phase}"),
-            );
+    fn draw_kubeadm_run(&mut self, run: &KubeadmRun) {
+        let command = format!("kubeadm {}", run.command);
+        let end = run.ended.unwrap_or(self.end);
+
+        let first_phase_start = run.phases.first().map_or(end, |(_, start)| *start);
+        let startup = TimeRange::new(run.began, first_phase_start);
+        self.lanes
+            .add_bar(startup, "k-other", "", &format!("{command} starts"));
+
+        for (phase, period) in kubeadm_phases(run) {
+            let tooltip = format!("{command}: {phase}");
+            self.lanes
+                .add_bar(period.closed_at(end), phase_class(phase), phase, &tooltip);
         }
-        if let (Some(error), Some(ended)) = (run.failure(), run.ended) {
+
+        if let Some(error) = run.failure()
+            && let Some(time) = run.ended
+        {
             let text = if run.code.is_none() {
                 "killed"
             } else {
                 "failed"
             };
-            let title = format!(
-                "kubeadm {command} {text} at {}: {error}",
-                self.scale.time(ended)
+            let tooltip = format!(
+                "{command} {text} at {}: {error}",
+                self.scale.format_time(time)
             );
-            let (x, y) = (self.scale.stretch(ended, ended).0, self.lane.0);
-            // near the right edge its text is on the left
-            let left = self.scale.part(ended) > 0.9;
-            self.flags.push(
-                json!({"x": x, "y": y, "h": ROW, "text": text, "title": title, "left": left}),
+            self.lanes.add_flag(time, text, tooltip);
+        }
+    }
+
+    fn draw_member_lane(&mut self, name: &str, node: &NodeState) {
+        let members = self.members_on(name);
+        let waits = self.slot_waits(name, node);
+        if members.is_empty() && waits.is_empty() {
+            return;
+        }
+
+        self.lanes.start_lane("member", LabelStyle::Sub, LOW_LANE);
+        for wait in waits {
+            self.lanes
+                .add_bar(wait.range, "waits", &wait.text, &wait.text);
+        }
+        for member in members {
+            self.draw_member_states(member);
+        }
+        self.draw_member_outages(node);
+    }
+
+    fn draw_member_states(&mut self, member: &Life) {
+        let end = milestone_time(member, Moment::Removed).unwrap_or(self.end);
+        let changes = state_changes(member);
+
+        for (index, &(start, state)) in changes.iter().enumerate() {
+            let state_end = match changes.get(index + 1) {
+                Some((next_start, _)) => *next_start,
+                None => end.max(start),
+            };
+            let name = state.name();
+            self.lanes.add_bar(
+                TimeRange::new(start, state_end),
+                &format!("m-{name}"),
+                name,
+                &format!("member {name}"),
             );
         }
     }
 
-    fn member(&mut self, name: &str, node: &NodeState) {
-        let lives: Vec<&Life> = self
-            .cluster
-            .lives
-            .values()
-            .filter(|life| life.node.as_deref() == Some(name))
-            .collect();
-        let waits = self.waits(name, node);
-        if lives.is_empty() && waits.is_empty() {
-            return;
-        }
-        self.lane("member", "sub", LOW);
-        for (from, to, text) in &waits {
-            self.bar((*from, *to), "waits", text, text);
-        }
-        for life in lives {
-            let end = life
-                .sight(Moment::Removed)
-                .map_or(self.watched(), |sight| sight.at);
-            for (class, text, from, to) in states(life, end) {
-                self.bar((from, to), class, text, &format!("member {text}"));
-            }
-        }
-        for (from, to) in node.late(self.watched()) {
-            self.bar(
-                (from, to),
+    fn draw_member_outages(&mut self, node: &NodeState) {
+        for (start, end) in node.late(self.end) {
+            self.lanes.add_bar(
+                TimeRange::new(start, end),
                 "m-silent late",
                 "publish timeout",
                 "etcd serves no clients until it publishes its name again after 7s",
             );
         }
-        for (from, to) in &node.silent {
-            let to = to.unwrap_or_else(|| self.watched()).max(*from);
-            if *from < self.watched() {
-                self.bar((*from, to), "m-silent", "no answer", "etcd does not answer");
+
+        for period in unanswered_periods(node) {
+            if period.start < self.end {
+                let end = period.end.unwrap_or(self.end).max(period.start);
+                self.lanes.add_bar(
+                    TimeRange::new(period.start, end),
+                    "m-silent",
+                    "no answer",
+                    "etcd does not answer",
+                );
             }
         }
     }
+
+    fn draw_spans_lane(&mut self, node: &NodeState) {
+        if node.spans.is_empty() {
+            return;
+        }
+        self.lanes.start_lane("spans", LabelStyle::Sub, LOW_LANE);
+
+        // the whole join would cover its parts
+        for span in join_spans(node).filter(|span| span.kind != SpanKind::Join) {
+            let name = span.kind.as_str();
+            let tooltip = format!("span {name}: {}", describe_span_kind(span.kind));
+            let (class, text) = if is_publish_timeout(span) {
+                (format!("s-span s-{name} late"), "publish timeout")
+            } else {
+                (format!("s-span s-{name}"), name)
+            };
+            self.lanes.add_bar(span_range(span), &class, text, &tooltip);
+        }
+    }
+
+    /// A node has several if it has joined again.
+    fn members_on(&self, node: &str) -> Vec<&'a Life> {
+        self.cluster
+            .lives
+            .values()
+            .filter(|member| member.is_on(node))
+            .collect()
+    }
+
+    /// `cp2` for `control-plane-2`, as in selectors.
+    fn abbreviate(&self, name: &str) -> String {
+        self.case
+            .without_cluster(name)
+            .replace("control-plane-", "cp")
+    }
 }
 
-/// The states of a member between its recorded moments.
-fn states(life: &Life, end: Stamp) -> Vec<(&'static str, &'static str, Stamp, Stamp)> {
-    let mut moments: Vec<(Stamp, Moment)> = life
-        .moments
-        .iter()
-        .map(|(moment, sight)| (sight.at, *moment))
-        .collect();
-    moments.sort();
-    let mut states: Vec<(&'static str, &'static str, Stamp, Stamp)> = Vec::new();
-    for (at, moment) in moments {
-        let voter = states.last().is_some_and(|state| state.0 == "m-voter");
-        let (class, text) = match moment {
-            Moment::Announced => ("m-announced", "announced"),
-            Moment::Started if voter => continue,
-            Moment::Started => ("m-learner", "learner"),
-            Moment::Founded | Moment::Promoted => ("m-voter", "voter"),
-            // these do not change the state
+#[derive(Clone, Copy)]
+enum MemberState {
+    Announced,
+    Learner,
+    Voter,
+}
+
+impl MemberState {
+    /// Also part of its CSS class.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Announced => "announced",
+            Self::Learner => "learner",
+            Self::Voter => "voter",
+        }
+    }
+}
+
+fn state_changes(member: &Life) -> Vec<(Stamp, MemberState)> {
+    let mut changes = Vec::new();
+    for (time, milestone) in milestones_by_time(member) {
+        let is_voter = matches!(changes.last(), Some((_, MemberState::Voter)));
+        let state = match milestone {
+            Moment::Announced => MemberState::Announced,
+            Moment::Started if !is_voter => MemberState::Learner,
+            Moment::Founded | Moment::Promoted => MemberState::Voter,
             _ => continue,
         };
-        if let Some(last) = states.last_mut() {
-            last.3 = at;
-        }
-        states.push((class, text, at, end.max(at)));
+        changes.push((time, state));
     }
-    states
+    changes
 }
 
-fn about_client(name: &str, client: &Client, word: &str) -> String {
-    let longest = human(std::time::Duration::from_nanos(client.longest_ns));
+fn describe_client(name: &str, client: &Client, operations: &str) -> String {
+    let longest_gap = human(Duration::from_nanos(client.longest_ns));
     format!(
-        "{name}: {} {word}, {} failed, {} with unknown result; longest gap {longest}",
+        "{name}: {} {operations}, {} failed, {} with unknown result; longest gap {longest_gap}",
         client.total, client.failed, client.unknown
     )
 }
 
-/// The colour of a phase of kubeadm's.
-fn kind(phase: &str) -> &'static str {
+/// The CSS class that colours a phase of kubeadm's.
+fn phase_class(phase: &str) -> &'static str {
     match phase {
         "init" | "preflight" | "discovery" => "k-check",
         "certs" | "download-certs" | "kubeconfig" | "control-plane" | "upload-config"
@@ -654,19 +674,4 @@ fn kind(phase: &str) -> &'static str {
         "mark-control-plane" | "bootstrap-token" | "addons" => "k-finish",
         _ => "k-other",
     }
-}
-
-/// For each period, the first row where it overlaps no other, and the number of rows.
-fn pack(stretches: impl Iterator<Item = (Stamp, Stamp)>) -> (Vec<u32>, u32) {
-    let mut ends: Vec<Stamp> = Vec::new();
-    let mut rows = Vec::new();
-    for (from, to) in stretches {
-        let row = ends.iter().position(|end| *end <= from).unwrap_or_else(|| {
-            ends.push(to);
-            ends.len() - 1
-        });
-        ends[row] = to;
-        rows.push(u32::try_from(row).unwrap_or(0));
-    }
-    (rows, u32::try_from(ends.len()).unwrap_or(0))
 }

@@ -1,459 +1,301 @@
-//! The text on a page: the header, the verdicts with failures first, the tables.
+//! All that the page of a case shows. The serialized names are those that `page.html` reads.
+
+use std::io;
 
 use serde::Serialize;
-use serde_json::{Value, json};
 
-use super::highlights::sentences;
-use super::plots::plots;
+use super::badge::StatusClass;
+use super::findings::{self, Finding};
+use super::highlights::highlights;
+use super::outcome::CaseOutcome;
+use super::plots::{Plot, plots};
+use super::render::render_template;
 use super::scale::Scale;
-use super::timeline::{bands, timeline};
-use crate::event::{INVARIANTS, Outcome, Verdict};
-use crate::report::terminal::event_text::names;
-use crate::report::terminal::summary::figures;
-use crate::state::{Calls, Case, CaseEnd, ClusterState, Seen, Shown, State, Task, TaskState};
-use crate::sys::clock::{Stamp, human};
-use crate::text::style;
+use super::timeline::{Timeline, task_bands};
+use crate::event::{Outcome, Verdict};
+use crate::report::case_queries::{is_one_of_several, task_timeout};
+use crate::report::node_times::NodeTimes;
+use crate::state::{Calls, Case, ClusterState, State, Task, TaskState};
+use crate::sys::clock::human;
+use crate::text::style::join_counts;
 
-/// The result of a case.
+const CALL_HEADERS: [&str; 8] = [
+    "node",
+    "call",
+    "times",
+    "ok",
+    "refused by etcd",
+    "no answer",
+    "hit by a fault",
+    "longest",
+];
+const NO_CALLS: &str = "–";
+
+/// The headers, then the rows; empty if there are no rows.
+type Table = Vec<Vec<String>>;
+
+/// The page of a case that has ended or was interrupted.
+pub(in crate::report) fn render_page(run: &State, case: &Case) -> io::Result<Vec<u8>> {
+    let view = PageView::new(run, case, Scale::for_case(run, case));
+    render_template("page.html", &view)
+}
+
 #[derive(Serialize)]
-pub(super) struct Ending {
-    pub(super) class: &'static str,
-    pub(super) word: &'static str,
-    pub(super) sentence: String,
+pub(super) struct PageView<'a> {
+    title: &'a str,
+    #[serde(rename = "up")]
+    index_link: Option<&'static str>,
+    outcome: CaseOutcome,
+    summary: &'a str,
+    #[serde(rename = "short")]
+    highlights: Vec<String>,
+    /// Names and values.
+    facts: Vec<(&'static str, String)>,
+    repeat: Option<&'a str>,
+
+    #[serde(rename = "findings")]
+    problems: Vec<Finding>,
+    #[serde(rename = "left")]
+    leftovers: &'a [String],
+    passed: Vec<Finding>,
+    invariants: Vec<Finding>,
+    #[serde(rename = "invariants_sum")]
+    invariant_counts: String,
+    /// Then their table is folded.
+    invariants_held: bool,
+
+    timeline: Timeline,
+    /// Left edges and widths.
+    bands: Vec<(String, String)>,
+    #[serde(rename = "seconds")]
+    axis_length: String,
+    plots: Vec<Plot>,
+
+    #[serde(rename = "calls")]
+    etcd_calls: Table,
+    #[serde(rename = "figures")]
+    node_times: Table,
+    pub(super) tasks: Vec<TaskRow<'a>>,
+
+    /// Times and texts.
+    warnings: Vec<(String, &'a str)>,
+    notes: Vec<(String, &'a str)>,
+    #[serde(rename = "more_notes")]
+    omitted_notes: usize,
 }
 
-/// All that the page of a case shows.
-pub(super) fn view(run: &State, case: &Case) -> Value {
-    view_with_scale(run, case, scale(run, case))
-}
-
-/// The time axis of a case.
-pub(super) fn scale(run: &State, case: &Case) -> Scale {
-    let last = case
-        .took
-        .map_or(run.cluster.now, |took| case.began.after(took));
-    Scale::new(run.zero.unwrap_or(case.began), last)
-}
-
-/// As [`view`], on a given time axis.
-pub(super) fn view_with_scale(run: &State, case: &Case, scale: Scale) -> Value {
-    let mut findings: Vec<(u8, Value)> = Vec::new();
-    let mut passed = Vec::new();
-    for task in &case.tasks {
-        // a group fails because of its tasks, which are listed themselves
-        let steps = step(task, case, run, scale).filter(|_| !fails_inside(case, task));
-        findings.extend(steps.map(|finding| (u8::from(!task.failed()) * 3, finding)));
-        for seen in &task.verdicts {
-            let finding = finding(task, seen, scale);
-            let rank = match seen.judgement.verdict {
-                Verdict::Pass | Verdict::NotApplicable => {
-                    passed.push(finding);
-                    continue;
-                }
-                Verdict::Fail if task.forgiven() => 3,
-                Verdict::Fail => 0,
-                Verdict::Inconclusive => 1,
-                Verdict::Known => 2,
-            };
-            findings.push((rank, finding));
-        }
-    }
-    findings.sort_by_key(|(rank, _)| *rank);
-    let notes = |warnings: bool| {
-        let of = run.notes.iter().filter(move |note| note.1 == warnings);
-        of.map(|(at, _, text)| (scale.time(*at), text))
-            .collect::<Vec<_>>()
-    };
-    json!({
-        "title": case.name,
-        "outcome": ending(case),
-        "summary": case.summary,
-        // the most important facts, before all tables
-        "short": sentences(&run.cluster, case, scale),
-        "facts": facts(run, case),
-        "repeat": case.repeat(),
-        // failed or inconclusive verdicts and failed steps, worst first
-        "findings": findings.into_iter().map(|(_, finding)| finding).collect::<Value>(),
-        "passed": passed,
-        "invariants": invariants(case, scale),
-        "invariants_sum": invariants_sum(case),
-        // the table is folded unless one is broken or inconclusive
-        "invariants_held": case.invariants.iter().all(|seen| seen.judgement.verdict < Verdict::Inconclusive),
-        "timeline": timeline(run, case, scale),
-        "calls": calls(&run.cluster, case),
-        "plots": plots(&run.cluster, case, scale),
-        "bands": bands(case, scale),
-        "seconds": format!("{:.1}s", scale.seconds()),
-        "figures": figures(run, case),
-        "tasks": case.tasks.iter().map(row).collect::<Value>(),
-        "warnings": notes(true),
-        "notes": notes(false),
-        "more_notes": run.more_notes,
-        "left": case.left,
-        "up": (case.of > 1).then_some("../index.html"),
-    })
-}
-
-/// Is it a group with a failed task?
-fn fails_inside(case: &Case, group: &Task) -> bool {
-    case.tasks
-        .iter()
-        .any(|task| task.plan.group == Some(group.plan.index) && task.trouble().is_some())
-}
-
-/// The names of the first failed expectations.
-fn failing(case: &Case) -> String {
-    const MOST: usize = 3;
-    let all = case.tasks.iter().flat_map(|task| {
-        task.verdicts
-            .iter()
-            .map(move |seen| (task, &seen.judgement))
-    });
-    let failed = all.filter(|(_, judgement)| judgement.verdict == Verdict::Fail);
-    let mut names: Vec<String> = failed
-        .map(|(task, judgement)| format!("{} / {}", task.plan.name, judgement.name))
-        .collect();
-    let more = names.len().saturating_sub(MOST);
-    names.truncate(MOST);
-    names.extend((more > 0).then(|| format!("{more} more")));
-    names.join(", ")
-}
-
-pub(super) fn ending(case: &Case) -> Ending {
-    let failed = case.verdicts(Verdict::Fail);
-    let inconclusive = case.verdicts(Verdict::Inconclusive);
-    let known = case.verdicts(Verdict::Known);
-    let all = failed + inconclusive + known + case.verdicts(Verdict::Pass);
-    let (class, word, mut sentence) = match case.end() {
-        CaseEnd::Failed => {
-            let steps = names(case, |task| {
-                task.failed() && task.trouble().is_some() && !fails_inside(case, task)
-            });
-            let stopped = names(case, |task| {
-                matches!(
-                    task.state,
-                    TaskState::Ended {
-                        outcome: Outcome::Stopped,
-                        ..
-                    }
-                )
-            });
-            let steps = match (steps.is_empty(), stopped.is_empty()) {
-                (false, _) => format!("What failed: {steps}"),
-                (true, false) => format!("Stopped before it finished: {stopped}"),
-                (true, true) => "All steps succeeded".to_owned(),
-            };
-            let verdicts = match (failed, all) {
-                (_, 0) => String::new(),
-                (0, _) => "; no expectation failed".to_owned(),
-                (_, _) => format!("; {failed} of {all} expectations failed: {}", failing(case)),
-            };
-            let broken: Vec<&str> = case
-                .invariants(Verdict::Fail)
-                .map(|seen| seen.judgement.name.as_str())
-                .collect();
-            let broken = style::unless_empty(" Broken invariants: ", &broken.join(", "), ".");
-            ("fail", "Failed", format!("{steps}{verdicts}.{broken}"))
-        }
-        CaseEnd::Stopped => {
-            let undone = names(case, Task::stopped);
-            (
-                "inconclusive",
-                "Stopped",
-                format!("Stopped before the end of: {undone}. The rest of the run is unknown."),
-            )
-        }
-        CaseEnd::Inconclusive => {
-            let invariants: Vec<&str> = case
-                .invariants(Verdict::Inconclusive)
-                .map(|seen| seen.judgement.name.as_str())
-                .collect();
-            let sentence = if inconclusive == 0 && !invariants.is_empty() {
-                format!(
-                    "Nothing failed, but invariants are inconclusive: {}.",
-                    invariants.join(", ")
-                )
+impl<'a> PageView<'a> {
+    pub(super) fn new(run: &'a State, case: &'a Case, scale: Scale) -> Self {
+        let mut warnings = Vec::new();
+        let mut notes = Vec::new();
+        for (time, is_warning, text) in &run.notes {
+            let list = if *is_warning {
+                &mut warnings
             } else {
-                format!(
-                    "Nothing failed, but {inconclusive} of {all} expectations are inconclusive."
-                )
+                &mut notes
             };
-            ("inconclusive", "Inconclusive", sentence)
+            list.push((scale.format_time(*time), text.as_str()));
         }
-        CaseEnd::Left => (
-            "fail",
-            "Passed, not cleaned up",
-            format!(
-                "All {all} expectations passed; objects that could not be removed are listed below."
-            ),
-        ),
-        CaseEnd::Passed if all == 0 => (
-            "pass",
-            "Passed",
-            "All steps succeeded; there were no expectations.".to_owned(),
-        ),
-        CaseEnd::Passed => (
-            "pass",
-            "Passed",
-            format!("{} of {all} expectations passed.", all - known),
-        ),
-    };
-    if known > 0 {
-        sentence = format!("{sentence} {known} failed as known.");
+
+        Self {
+            title: &case.name,
+            index_link: is_one_of_several(case).then_some("../index.html"),
+            outcome: CaseOutcome::new(case),
+            summary: &case.summary,
+            highlights: highlights(&run.cluster, case, scale),
+            facts: facts(run, case),
+            repeat: case.repeat(),
+
+            problems: findings::problems(run, case, scale),
+            leftovers: &case.left,
+            passed: findings::passed_expectations(case, scale),
+            invariants: findings::invariants(case, scale),
+            invariant_counts: describe_invariant_counts(case),
+            invariants_held: case
+                .invariants
+                .iter()
+                .all(|check| check.judgement.verdict < Verdict::Inconclusive),
+
+            timeline: Timeline::new(run, case, scale),
+            bands: task_bands(case, scale),
+            axis_length: format!("{:.1}s", scale.length_in_seconds()),
+            plots: plots(&run.cluster, case, scale),
+
+            etcd_calls: etcd_calls_table(&run.cluster, case),
+            node_times: NodeTimes::new(&run.cluster, case).to_cells(),
+            tasks: case.tasks.iter().map(TaskRow::new).collect(),
+
+            warnings,
+            notes,
+            omitted_notes: run.more_notes,
+        }
     }
-    Ending {
-        class,
-        word,
-        sentence,
+
+    pub(super) fn all_findings(&self) -> impl Iterator<Item = &Finding> {
+        self.problems
+            .iter()
+            .chain(&self.passed)
+            .chain(&self.invariants)
     }
 }
 
+/// What is not known is left out.
 fn facts(run: &State, case: &Case) -> Vec<(&'static str, String)> {
-    let (id, joinder, engine) = run.about.clone().unwrap_or_default();
-    let choice: Vec<String> = case
-        .choice
-        .iter()
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect();
-    let wall = format!("{:.0}", case.began.wall)
-        .replace('T', " ")
-        .replace('Z', " UTC");
-    let exit = run
-        .finished
-        .filter(|_| case.of == 1)
-        .map(|(exit, _)| exit.to_string())
-        .unwrap_or_default();
-    let of = if case.of > 1 {
+    let (run_id, joinder_version, engine) = run.about.clone().unwrap_or_default();
+    let position = if is_one_of_several(case) {
         format!("{} of {}", case.index, case.of)
     } else {
         String::new()
     };
+    let matrix_values: Vec<String> = case
+        .choice
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    let start = format!("{:.0}", case.began.wall)
+        .replace('T', " ")
+        .replace('Z', " UTC");
+    let exit_code = match run.finished {
+        Some((code, _)) if case.of == 1 => code.to_string(),
+        _ => String::new(),
+    };
+
     let mut facts = vec![
         ("workflow", case.file.clone()),
-        ("case", of),
-        ("matrix", choice.join(", ")),
+        ("case", position),
+        ("matrix", matrix_values.join(", ")),
         ("Kubernetes", case.kubernetes.clone()),
         ("etcd", case.etcd.clone()),
         ("node image", case.image.clone()),
         ("engine", engine),
-        ("joinder", joinder),
-        ("run", id),
+        ("joinder", joinder_version),
+        ("run", run_id),
         ("seed", case.seed.to_string()),
-        ("began", wall),
+        ("began", start),
         ("took", case.took.map(human).unwrap_or_default()),
-        ("exit code", exit),
+        ("exit code", exit_code),
     ];
     facts.retain(|(_, value)| !value.is_empty());
     facts
 }
 
-/// Why a step failed, with the last lines of its output.
-fn step(task: &Task, case: &Case, run: &State, scale: Scale) -> Option<Value> {
-    let saw = task.trouble()?;
-    let mut tails = Vec::new();
-    if !task.tail.is_empty() {
-        tails.push(json!({"title": "last lines of its output", "lines": task.tail}));
-    }
-    let during = |at: Stamp| {
-        task.ran
-            .is_some_and(|(from, to)| from <= at && to.is_none_or(|to| at <= to))
-    };
-    let warnings = run
-        .notes
-        .iter()
-        .filter(|(at, warning, _)| *warning && during(*at));
-    let warnings: Vec<String> = warnings
-        .map(|(at, _, text)| format!("{} {text}", scale.time(*at)))
-        .collect();
-    if !warnings.is_empty() {
-        tails.push(json!({"title": "warnings during this step", "lines": warnings}));
-    }
-    for (node, state) in run.cluster.sorted() {
-        for run in state.kubeadm.iter().filter(|run| !run.passed()) {
-            if during(run.began) {
-                let how = run.ended.map_or_else(
-                    || "never ended".to_owned(),
-                    |at| format!("ended at {}", scale.time(at)),
-                );
-                let phase = run.phase().unwrap_or("no phase");
-                let title = format!(
-                    "kubeadm {} on {} {how}, in phase {phase}; its last lines",
-                    run.command,
-                    case.short(node)
-                );
-                tails.push(json!({"title": title, "lines": run.tail}));
-            }
-        }
-    }
-    let (class, word) = if task.failed() {
-        ("fail", "FAIL")
-    } else {
-        ("known", "IGNORED")
-    };
-    let (task, wanted) = (&task.plan.name, &task.plan.what);
-    let name = "the step itself";
-    Some(
-        json!({"class": class, "word": word, "task": task, "name": name, "wanted": wanted, "saw": saw, "evidence": [], "tails": tails}),
-    )
+/// `12 held, 1 broken, 2 inconclusive, 1 not applicable`.
+fn describe_invariant_counts(case: &Case) -> String {
+    join_counts(&[
+        (case.invariants(Verdict::Pass).count(), "held"),
+        (case.invariants(Verdict::Fail).count(), "broken"),
+        (case.invariants(Verdict::Known).count(), "known"),
+        (
+            case.invariants(Verdict::Inconclusive).count(),
+            "inconclusive",
+        ),
+        (
+            case.invariants(Verdict::NotApplicable).count(),
+            "not applicable",
+        ),
+    ])
 }
 
-/// kubeadm's calls to etcd: a header, then a row per node and method; empty if no proxy recorded any.
-fn calls(cluster: &ClusterState, case: &Case) -> Vec<Vec<String>> {
-    let head = [
-        "node",
-        "call",
-        "times",
-        "ok",
-        "refused by etcd",
-        "no answer",
-        "hit by a fault",
-        "longest",
-    ];
-    let row = |((node, method), calls): (&(String, String), &Calls)| {
-        let refused: Vec<String> = calls
-            .refused
-            .iter()
-            .map(|(code, times)| format!("{times} with code {code}"))
-            .collect();
-        let dash = |n: u64| {
-            if n == 0 {
-                "–".to_owned()
-            } else {
-                n.to_string()
-            }
-        };
-        vec![
+/// kubeadm's calls to etcd, as far as a proxy has recorded them: a row for each node and method.
+fn etcd_calls_table(cluster: &ClusterState, case: &Case) -> Table {
+    if cluster.faults.calls.is_empty() {
+        return Table::new();
+    }
+
+    let mut table = vec![CALL_HEADERS.map(str::to_owned).to_vec()];
+    for ((node, method), calls) in &cluster.faults.calls {
+        table.push(vec![
             case.short(node).to_owned(),
             method.clone(),
             calls.all.to_string(),
-            dash(calls.ok),
-            if refused.is_empty() {
-                "–".to_owned()
-            } else {
-                refused.join(", ")
-            },
-            dash(calls.silent),
-            dash(calls.disturbed),
+            format_call_count(calls.ok),
+            describe_refusals(calls),
+            format_call_count(calls.silent),
+            format_call_count(calls.disturbed),
             human(calls.longest),
-        ]
-    };
-    let head = (!cluster.faults.calls.is_empty()).then(|| head.map(str::to_owned).to_vec());
-    head.into_iter()
-        .chain(cluster.faults.calls.iter().map(row))
-        .collect()
+        ]);
+    }
+    table
 }
 
-fn finding(task: &Task, seen: &Seen, scale: Scale) -> Value {
-    let verdict = seen.judgement.verdict;
-    let known = ("known", "IGNORED");
-    let words = if verdict == Verdict::Fail && task.forgiven() {
-        known
+fn format_call_count(count: u64) -> String {
+    if count == 0 {
+        NO_CALLS.to_owned()
     } else {
-        (style::class(verdict), style::verdict(verdict).1)
-    };
-    shown(&task.plan.name, seen, words, scale)
+        count.to_string()
+    }
 }
 
-/// `12 held, 1 broken, 2 inconclusive, 1 not applicable`.
-fn invariants_sum(case: &Case) -> String {
-    let words = [
-        (Verdict::Pass, "held"),
-        (Verdict::Fail, "broken"),
-        (Verdict::Known, "known"),
-        (Verdict::Inconclusive, "inconclusive"),
-        (Verdict::NotApplicable, "not applicable"),
-    ];
-    style::counted(&words.map(|(verdict, word)| (case.invariants(verdict).count(), word)))
+fn describe_refusals(calls: &Calls) -> String {
+    if calls.refused.is_empty() {
+        return NO_CALLS.to_owned();
+    }
+
+    let by_code: Vec<String> = calls
+        .refused
+        .iter()
+        .map(|(code, count)| format!("{count} with code {code}"))
+        .collect();
+    by_code.join(", ")
 }
 
-/// Invariants, worst first.
-fn invariants(case: &Case, scale: Scale) -> Vec<Value> {
-    let words = |verdict| match verdict {
-        Verdict::NotApplicable => ("known", "NOT APPLICABLE"),
-        _ => (style::class(verdict), style::verdict(verdict).1),
-    };
-    let order = [
-        Verdict::Fail,
-        Verdict::Inconclusive,
-        Verdict::Known,
-        Verdict::Pass,
-        Verdict::NotApplicable,
-    ];
-    let sorted = order
-        .into_iter()
-        .flat_map(|verdict| case.invariants(verdict));
-    sorted
-        .map(|seen| shown(INVARIANTS, seen, words(seen.judgement.verdict), scale))
-        .collect()
+#[derive(Serialize)]
+pub(super) struct TaskRow<'a> {
+    index: usize,
+    #[serde(rename = "inside")]
+    is_in_group: bool,
+    pub(super) name: &'a str,
+    #[serde(rename = "what")]
+    step: &'a str,
+    #[serde(rename = "limit")]
+    timeout: String,
+    class: StatusClass,
+    outcome: String,
+    pub(super) took: String,
 }
 
-fn shown(task: &str, seen: &Seen, (class, word): (&str, &str), scale: Scale) -> Value {
-    let j = &seen.judgement;
-    let evidence = |shown: &Shown| {
-        let (time, text) = shown
-            .sample
-            .as_ref()
-            .map(|(at, text)| (scale.time(*at), text.to_string()))
-            .unzip();
-        json!({"seq": shown.seq, "time": time, "text": text.unwrap_or_default(), "last": shown.last})
-    };
-    json!({
-        "class": class,
-        "word": word,
-        "task": task,
-        "name": j.name,
-        "wanted": j.wanted,
-        "saw": j.saw,
-        "evidence": seen.shown.iter().map(evidence).collect::<Value>(),
-        "tails": [],
-    })
-}
+impl<'a> TaskRow<'a> {
+    fn new(task: &'a Task) -> Self {
+        let class = match &task.state {
+            _ if task.failed() => StatusClass::Fail,
+            TaskState::Ended {
+                outcome: Outcome::Passed,
+                ..
+            } => StatusClass::Pass,
+            _ => StatusClass::Inconclusive,
+        };
+        let took = match task.state {
+            TaskState::Ended { took, .. } => human(took),
+            TaskState::Waiting | TaskState::Running { .. } => String::new(),
+        };
 
-fn row(task: &Task) -> Value {
-    let (class, outcome, took) = match &task.state {
-        TaskState::Waiting => ("inconclusive", "did not run".to_owned(), String::new()),
-        TaskState::Running { .. } => (
-            "inconclusive",
-            "was running when this page was written".to_owned(),
-            String::new(),
-        ),
-        TaskState::Ended {
-            outcome,
-            counts,
+        Self {
+            index: task.plan.index,
+            is_in_group: task.plan.group.is_some(),
+            name: &task.plan.name,
+            step: &task.plan.what,
+            timeout: task_timeout(task).map(human).unwrap_or_default(),
+            class,
+            outcome: describe_task_state(task),
             took,
-        } => {
-            let word = match outcome {
-                Outcome::Passed if *counts => "an expectation failed",
-                Outcome::Passed => "passed",
-                Outcome::Failed { .. } => "failed",
-                Outcome::NotStarted { .. } => "not started",
-                Outcome::TimedOut { .. } => "timed out",
-                Outcome::Stopped => "stopped",
-                Outcome::Skipped { reason } => &format!("skipped: {reason}"),
-            };
-            let class = match outcome {
-                _ if *counts => "fail",
-                Outcome::Passed => "pass",
-                _ => "inconclusive",
-            };
-            (class, word.to_owned(), human(*took))
         }
+    }
+}
+
+fn describe_task_state(task: &Task) -> String {
+    let outcome = match &task.state {
+        TaskState::Waiting => return "did not run".into(),
+        TaskState::Running { .. } => return "was running when this page was written".into(),
+        TaskState::Ended { outcome, .. } => outcome,
     };
-    let plan = &task.plan;
-    let limit = if plan.limit == std::time::Duration::MAX {
-        String::new()
-    } else {
-        human(plan.limit)
-    };
-    json!({
-        "index": plan.index,
-        // does it belong to a group?
-        "inside": plan.group.is_some(),
-        "name": plan.name,
-        "what": plan.what,
-        "limit": limit,
-        "class": class,
-        "outcome": outcome,
-        "took": took,
-    })
+
+    match outcome {
+        Outcome::Passed if task.failed() => "an expectation failed".into(),
+        Outcome::Passed => "passed".into(),
+        Outcome::Failed { .. } => "failed".into(),
+        Outcome::NotStarted { .. } => "not started".into(),
+        Outcome::TimedOut { .. } => "timed out".into(),
+        Outcome::Stopped => "stopped".into(),
+        Outcome::Skipped { reason } => format!("skipped: {reason}"),
+    }
 }

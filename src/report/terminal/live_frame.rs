@@ -1,260 +1,274 @@
 //! The live view at one moment: nodes, tasks and totals as lines that fit the terminal. Pure.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
 
+use super::live_view::TerminalSize;
 use crate::event::{Moment, Verdict};
-use crate::state::{Activity, Case, CaseEnd, NodeState, Sight, State, TaskState};
+use crate::report::case_queries::{describe_case_counts, is_one_of_several, task_timeout};
+use crate::state::{Activity, Case, ClusterState, State, Task, TaskState};
 use crate::sys::clock::{Stamp, human};
-use crate::text::style::{Tone, counted, cut, fit, plain, width};
+use crate::text::style::{StyledLine, Tone, display_width, fit_to_width, plain, truncate_to_width};
 
-/// A terminal's size in characters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Size {
-    pub(crate) columns: usize,
-    pub(crate) rows: usize,
-}
-
-/// Width of a member's state (`not started`) and of a time (`12m03s`).
-const MEMBER: usize = 11;
-const TIME: usize = 6;
-
+const MEMBER_WIDTH: usize = "not started".len();
+const TIME_WIDTH: usize = "12m03s".len();
+/// Two columns at the start of a node's line, three between its cells, and a free one at its end.
+const SPACING_WIDTH: usize = 6;
 /// A phase's name is unreadable in fewer columns.
-const LEAST_PHASE: usize = 14;
+const MIN_ACTIVITY_WIDTH: usize = 14;
+const MAX_ACTIVITY_WIDTH: usize = 36;
 
-/// Lines that fit the terminal's width and height.
-pub(crate) fn lines(run: &State, now: Stamp, size: Size) -> Vec<(Tone, String)> {
-    let mut below = Vec::new();
-    if let Some(case) = &run.case {
-        below.extend(tasks(case, now));
-    }
-    below.push((Tone::Faint, totals(run, now)));
-    // Leaves earlier output visible above.
-    let room = (size.rows * 2 / 3).saturating_sub(below.len()).max(1);
-    let mut all = run
-        .case
-        .as_ref()
-        .map(|case| nodes(run, case, now, size.columns, room))
-        .unwrap_or_default();
-    all.extend(below);
-    // The last column stays free, because some terminals wrap when it is written.
-    all.into_iter()
-        .map(|(tone, line)| {
-            (
-                tone,
-                cut(
-                    &plain(&line).replace('\n', " "),
-                    size.columns.saturating_sub(1),
-                ),
-            )
-        })
-        .collect()
-}
-
-/// A node that exists.
-struct Row<'a> {
-    name: &'a str,
-    activity: Activity<'a>,
-    since: Stamp,
-}
-
-fn nodes<'a>(
-    run: &'a State,
-    case: &Case,
+pub(in crate::report) fn render_frame(
+    run: &State,
     now: Stamp,
-    columns: usize,
-    room: usize,
-) -> Vec<(Tone, String)> {
-    let row = |(name, node): (_, &'a NodeState)| {
-        node.activity().map(|(activity, since)| Row {
-            name,
-            activity,
-            since,
-        })
-    };
-    let there: Vec<Row<'_>> = run
-        .cluster
-        .sorted()
-        .into_iter()
-        .filter(|(_, node)| !node.gone)
-        .filter_map(row)
-        .collect();
-    let shown = choose(&there, room);
-    let longest = there
-        .iter()
-        .map(|node| width(&plain(case.short(node.name))))
-        .max()
-        .unwrap_or_default();
-    // Two columns at the start, three between, one free at the end.
-    let free = columns.saturating_sub(MEMBER + TIME + 6);
-    let name = if free.saturating_sub(longest) >= LEAST_PHASE {
-        longest
-    } else {
-        longest.min(free / 2)
-    };
-    let phase = free.saturating_sub(name).min(36);
-    let mut lines: Vec<(Tone, String)> = shown
-        .iter()
-        .map(|node| {
-            let tone = if node.activity.is_busy() {
-                Tone::Plain
-            } else {
-                Tone::Faint
-            };
-            let line = format!(
-                "  {} {} {} {:>TIME$}",
-                fit_end(&plain(case.short(node.name)), name),
-                fit(&plain(&node.activity.to_string()), phase),
-                fit(member(run.cluster.moments(node.name)), MEMBER),
-                human(now.since(node.since))
-            );
-            (tone, line)
-        })
-        .collect();
-    if shown.len() < there.len() {
-        lines.push((
-            Tone::Faint,
-            format!("  … and {} more", there.len() - shown.len()),
-        ));
+    size: TerminalSize,
+) -> Vec<StyledLine> {
+    let mut lines = Vec::new();
+    if let Some(case) = &run.case {
+        let task_lines: Vec<StyledLine> = case
+            .tasks
+            .iter()
+            .filter_map(|task| running_task_line(task, now))
+            .collect();
+
+        // A third of the terminal stays for earlier output.
+        let lines_below_nodes = task_lines.len() + 1;
+        let node_area = TerminalSize {
+            columns: size.columns,
+            rows: (size.rows * 2 / 3).saturating_sub(lines_below_nodes).max(1),
+        };
+        lines.extend(node_lines(&run.cluster, case, now, node_area));
+        lines.extend(task_lines);
+    }
+    lines.push(StyledLine::faint(describe_totals(run, now)));
+
+    for line in &mut lines {
+        line.text = truncate_to_width(&plain(&line.text).replace('\n', " "), size.usable_columns());
     }
     lines
 }
 
-/// The state of a node's member, from its recorded moments.
-fn member(moments: Option<&BTreeMap<Moment, Sight>>) -> &'static str {
-    let Some(moments) = moments else { return "-" };
-    let has = |moment| moments.contains_key(&moment);
-    match () {
-        () if has(Moment::Removed) => "removed",
-        () if has(Moment::Promoted) || has(Moment::Founded) => "voter",
-        () if has(Moment::Started) => "learner",
-        () => "not started",
+/// A node that exists.
+struct NodeRow<'a> {
+    name: String,
+    activity: Activity<'a>,
+    since: Stamp,
+    member_state: &'static str,
+}
+
+#[derive(Clone, Copy)]
+struct ColumnWidths {
+    name: usize,
+    activity: usize,
+}
+
+fn node_lines(
+    cluster: &ClusterState,
+    case: &Case,
+    now: Stamp,
+    area: TerminalSize,
+) -> Vec<StyledLine> {
+    let nodes = node_rows(cluster, case);
+    let widths = ColumnWidths::fitting(&nodes, area.columns);
+    let visible = choose_visible(&nodes, area.rows);
+
+    let mut lines: Vec<StyledLine> = visible
+        .iter()
+        .map(|node| node.to_line(widths, now))
+        .collect();
+    let hidden = nodes.len() - visible.len();
+    if hidden > 0 {
+        lines.push(StyledLine::faint(format!("  … and {hidden} more")));
+    }
+    lines
+}
+
+fn node_rows<'a>(cluster: &'a ClusterState, case: &Case) -> Vec<NodeRow<'a>> {
+    let mut rows = Vec::new();
+    for (name, node) in cluster.sorted() {
+        if !node.gone
+            && let Some((activity, since)) = node.activity()
+        {
+            rows.push(NodeRow {
+                name: plain(case.short(name)),
+                activity,
+                since,
+                member_state: member_state(cluster, name),
+            });
+        }
+    }
+    rows
+}
+
+fn member_state(cluster: &ClusterState, node: &str) -> &'static str {
+    let Some(milestones) = cluster.moments(node) else {
+        return "-";
+    };
+
+    if milestones.contains_key(&Moment::Removed) {
+        "removed"
+    } else if milestones.contains_key(&Moment::Promoted)
+        || milestones.contains_key(&Moment::Founded)
+    {
+        "voter"
+    } else if milestones.contains_key(&Moment::Started) {
+        "learner"
+    } else {
+        "not started"
     }
 }
 
-/// Keeps the end of a name, which distinguishes nodes.
-fn fit_end(text: &str, columns: usize) -> String {
-    if width(text) <= columns {
-        return fit(text, columns);
+/// If not all nodes fit, busy and recently changed ones are chosen, and one row stays free to count the others. Their order stays.
+fn choose_visible<'a, 'b>(nodes: &'b [NodeRow<'a>], max_rows: usize) -> Vec<&'b NodeRow<'a>> {
+    if nodes.len() <= max_rows {
+        return nodes.iter().collect();
     }
+
+    let mut indexes: Vec<usize> = (0..nodes.len()).collect();
+    indexes.sort_by_key(|&index| Reverse((nodes[index].activity.is_busy(), nodes[index].since)));
+    indexes.truncate(max_rows - 1);
+
+    indexes.sort_unstable();
+    indexes.into_iter().map(|index| &nodes[index]).collect()
+}
+
+impl ColumnWidths {
+    fn fitting(nodes: &[NodeRow<'_>], columns: usize) -> Self {
+        let available = columns.saturating_sub(MEMBER_WIDTH + TIME_WIDTH + SPACING_WIDTH);
+        let longest_name = nodes
+            .iter()
+            .map(|node| display_width(&node.name))
+            .max()
+            .unwrap_or_default();
+
+        let name = if available.saturating_sub(longest_name) >= MIN_ACTIVITY_WIDTH {
+            longest_name
+        } else {
+            longest_name.min(available / 2)
+        };
+        Self {
+            name,
+            activity: available.saturating_sub(name).min(MAX_ACTIVITY_WIDTH),
+        }
+    }
+}
+
+impl NodeRow<'_> {
+    fn to_line(&self, widths: ColumnWidths, now: Stamp) -> StyledLine {
+        let tone = if self.activity.is_busy() {
+            Tone::Plain
+        } else {
+            Tone::Faint
+        };
+        let text = format!(
+            "  {} {} {} {:>TIME_WIDTH$}",
+            fit_keeping_end(&self.name, widths.name),
+            fit_to_width(&plain(&self.activity.to_string()), widths.activity),
+            fit_to_width(self.member_state, MEMBER_WIDTH),
+            human(now.since(self.since))
+        );
+        StyledLine::new(tone, text)
+    }
+}
+
+/// Cuts off the start of a long name, because its end distinguishes nodes.
+fn fit_keeping_end(name: &str, columns: usize) -> String {
+    if display_width(name) <= columns {
+        return fit_to_width(name, columns);
+    }
+
     let mut end = String::new();
-    for c in text.chars().rev() {
-        if width(&end) + width(c.encode_utf8(&mut [0; 4])) + 1 > columns {
+    for c in name.chars().rev() {
+        // one column is needed for the ellipsis
+        if display_width(&end) + display_width(&c.to_string()) >= columns {
             break;
         }
         end.insert(0, c);
     }
-    fit(&format!("…{end}"), columns)
+    fit_to_width(&format!("…{end}"), columns)
 }
 
-/// The nodes that fit: busy ones and recently changed ones first, shown in their usual order. One line says how many are missing.
-fn choose<'a, 'b>(nodes: &'b [Row<'a>], room: usize) -> Vec<&'b Row<'a>> {
-    if nodes.len() <= room {
-        return nodes.iter().collect();
-    }
-    let mut places: Vec<usize> = (0..nodes.len()).collect();
-    places.sort_by_key(|&at| {
-        (
-            !nodes[at].activity.is_busy(),
-            std::cmp::Reverse(nodes[at].since),
-        )
-    });
-    places.truncate(room - 1);
-    places.sort_unstable();
-    places.into_iter().map(|at| &nodes[at]).collect()
+fn running_task_line(task: &Task, now: Stamp) -> Option<StyledLine> {
+    let TaskState::Running { began } = task.state else {
+        return None;
+    };
+
+    let indent = if task.plan.group.is_some() { "  " } else { "" };
+    let elapsed = human(now.since(began));
+    let time = match task_timeout(task) {
+        Some(timeout) => format!("{elapsed} of {}", human(timeout)),
+        None => elapsed,
+    };
+    Some(StyledLine::plain(format!(
+        "{indent}▶ {} {time}",
+        task.plan.name
+    )))
 }
 
-fn tasks(case: &Case, now: Stamp) -> impl Iterator<Item = (Tone, String)> {
-    case.tasks.iter().filter_map(move |task| {
-        let TaskState::Running { began } = task.state else {
-            return None;
-        };
-        let indent = if task.plan.group.is_some() { "  " } else { "" };
-        let limit = if task.plan.limit == std::time::Duration::MAX {
-            String::new()
-        } else {
-            format!(" of {}", human(task.plan.limit))
-        };
-        Some((
-            Tone::Plain,
-            format!(
-                "{indent}▶ {} {}{limit}",
-                task.plan.name,
-                human(now.since(began))
-            ),
-        ))
-    })
-}
-
-fn totals(run: &State, now: Stamp) -> String {
+fn describe_totals(run: &State, now: Stamp) -> String {
     let mut parts = Vec::new();
     if let Some(case) = &run.case {
-        let ended = case
-            .tasks
-            .iter()
-            .filter(|task| matches!(task.state, TaskState::Ended { .. }))
-            .count();
-        if case.of > 1 {
-            parts.push(format!("case {} of {}", case.index, case.of));
-        }
-        parts.push(format!("{ended} of {} tasks", case.tasks.len()));
-        let verdicts = [
-            (Verdict::Fail, "failed"),
-            (Verdict::Inconclusive, "inconclusive"),
-            (Verdict::Known, "known"),
-            (Verdict::Pass, "passed"),
-        ];
-        parts.extend(
-            verdicts
-                .iter()
-                .filter(|(v, _)| case.verdicts(*v) > 0)
-                .map(|(v, word)| format!("{} {word}", case.verdicts(*v))),
-        );
-        if case.of > 1 {
-            parts.push(format!("this case {}", human(now.since(case.began))));
-        }
+        parts.extend(describe_case_progress(case, now));
     }
-    if run.cases().any(|case| case.of > 1) {
-        parts.push(format!("cases: {}", cases(run)));
+    if run.cases().any(is_one_of_several) {
+        parts.push(format!("cases: {}", describe_case_counts(run)));
     }
-    parts.push(format!(
-        "{} in all",
-        human(run.began.map(|began| now.since(began)).unwrap_or_default())
-    ));
+
+    let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();
+    parts.push(format!("{} in all", human(elapsed)));
     parts.join(" · ")
 }
 
-/// How the cases ended.
-pub(crate) fn cases(run: &State) -> String {
-    let ends = [
-        (CaseEnd::Failed, "failed"),
-        (CaseEnd::Stopped, "stopped"),
-        (CaseEnd::Inconclusive, "inconclusive"),
-        (CaseEnd::Left, "not cleaned up"),
-        (CaseEnd::Passed, "passed"),
-    ];
-    let counted = counted(&ends.map(|(end, word)| (run.count(end), word)));
-    if counted.is_empty() {
-        "none ended".into()
-    } else {
-        counted
+fn describe_case_progress(case: &Case, now: Stamp) -> Vec<String> {
+    let mut parts = Vec::new();
+    if is_one_of_several(case) {
+        parts.push(format!("case {} of {}", case.index, case.of));
     }
+
+    let ended = case
+        .tasks
+        .iter()
+        .filter(|task| matches!(task.state, TaskState::Ended { .. }))
+        .count();
+    parts.push(format!("{ended} of {} tasks", case.tasks.len()));
+
+    for (verdict, label) in [
+        (Verdict::Fail, "failed"),
+        (Verdict::Inconclusive, "inconclusive"),
+        (Verdict::Known, "known"),
+        (Verdict::Pass, "passed"),
+    ] {
+        let count = case.verdicts(verdict);
+        if count > 0 {
+            parts.push(format!("{count} {label}"));
+        }
+    }
+
+    if is_one_of_several(case) {
+        parts.push(format!("this case {}", human(now.since(case.began))));
+    }
+    parts
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::event::Outcome;
     use crate::state::fixture::{Script, name, run_of};
 
-    fn drawn(script: &Script, columns: usize, rows: usize) -> String {
-        let lines = lines(&run_of(script), script.now(), Size { columns, rows });
+    fn frame_text(script: &Script, columns: usize, rows: usize) -> String {
+        let lines = render_frame(
+            &run_of(script),
+            script.now(),
+            TerminalSize { columns, rows },
+        );
         assert!(
-            lines.iter().all(|(_, line)| width(line) < columns),
+            lines.iter().all(|line| display_width(&line.text) < columns),
             "{lines:#?}"
         );
         assert!(lines.len() < rows, "{} lines in {rows} rows", lines.len());
         lines
             .into_iter()
-            .map(|(_, line)| line.trim_end().to_owned() + "\n")
+            .map(|line| line.text.trim_end().to_owned() + "\n")
             .collect()
     }
 
@@ -263,7 +277,7 @@ mod tests {
         for columns in [40, 80, 200] {
             insta::assert_snapshot!(
                 format!("live_{columns}"),
-                drawn(&Script::joining(), columns, 24)
+                frame_text(&Script::joining(), columns, 24)
             );
         }
     }
@@ -274,7 +288,7 @@ mod tests {
         for number in [7, 64, 100] {
             script.kubeadm(&name(number), "join");
         }
-        let text = drawn(&script, 80, 24);
+        let text = frame_text(&script, 80, 24);
         insta::assert_snapshot!("live_100_nodes", text);
         for number in [7, 64, 100] {
             assert!(
@@ -285,20 +299,20 @@ mod tests {
     }
 
     #[test]
-    fn a_run_of_many_cases_tells_of_both_totals() {
+    fn a_run_of_many_cases_shows_both_totals() {
         let mut script = Script::new();
         script.case((1, 3), "a", &[], &[("init", 300)]);
         script.starts(1, "init");
-        script.ends(1, "init", crate::event::Outcome::Passed, false);
+        script.ends(1, "init", Outcome::Passed, false);
         script.case_finishes(1, None);
         script.case((2, 3), "b", &[], &[("init", 300)]);
         script.starts(1, "init");
-        insta::assert_snapshot!("live_many_cases", drawn(&script, 100, 24));
+        insta::assert_snapshot!("live_many_cases", frame_text(&script, 100, 24));
     }
 
     #[test]
     fn tasks_of_a_group_stand_below_it() {
-        let text = drawn(&Script::grouped(), 60, 24);
+        let text = frame_text(&Script::grouped(), 60, 24);
         assert!(
             text.starts_with("▶ together ")
                 && text.contains("\n  ▶ join others ")
@@ -312,10 +326,10 @@ mod tests {
         let mut script = Script::hostile();
         script.entries.truncate(5);
         for (columns, rows) in [(1, 4), (2, 5), (20, 5), (80, 24)] {
-            let text = drawn(&script, columns, rows);
+            let text = frame_text(&script, columns, rows);
             assert!(!text.contains('\x1b') && !text.contains('\0'), "{text:?}");
         }
-        drawn(&Script::joining(), 1, 4);
-        drawn(&Script::joining(), 12, 6);
+        frame_text(&Script::joining(), 1, 4);
+        frame_text(&Script::joining(), 12, 6);
     }
 }

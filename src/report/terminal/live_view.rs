@@ -5,58 +5,70 @@ use std::io::Write;
 use console::Term;
 use indicatif::{MultiProgress, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::live_frame::Size;
+const UPDATES_PER_SECOND: u8 = 4;
 
-/// Updates per second.
-const HZ: u8 = 4;
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::report) struct TerminalSize {
+    pub(super) columns: usize,
+    pub(super) rows: usize,
+}
+
+impl TerminalSize {
+    /// The last column stays free, because some terminals wrap when it is written.
+    pub(super) fn usable_columns(self) -> usize {
+        self.columns.saturating_sub(1)
+    }
+}
 
 /// A terminal on standard error.
-pub(crate) struct Live {
+pub(in crate::report) struct LiveView {
     term: Term,
-    all: MultiProgress,
+    progress: MultiProgress,
     // One bar with all lines: separate bars would be drawn one by one, and mix old and new state.
     bar: ProgressBar,
 }
 
-impl Live {
-    pub(crate) fn new() -> Self {
-        let all = MultiProgress::with_draw_target(ProgressDrawTarget::stderr_with_hz(HZ));
-        let bar = all.add(ProgressBar::new_spinner());
+impl LiveView {
+    pub(in crate::report) fn new() -> Self {
+        let progress =
+            MultiProgress::with_draw_target(ProgressDrawTarget::stderr_with_hz(UPDATES_PER_SECOND));
+        let bar = progress.add(ProgressBar::new_spinner());
         if let Ok(style) = ProgressStyle::with_template("{msg}") {
             bar.set_style(style);
         }
+
         Self {
             term: Term::stderr(),
-            all,
+            progress,
             bar,
         }
     }
 
     /// The current size; the user may resize the terminal during a run.
-    pub(crate) fn size(&self) -> Size {
+    pub(in crate::report) fn size(&self) -> TerminalSize {
         let (rows, columns) = self.term.size();
-        Size {
+        TerminalSize {
             columns: columns.into(),
             rows: rows.into(),
         }
     }
 
     /// Prints permanent lines above the changing ones.
-    pub(crate) fn say(&self, text: &str) {
+    pub(in crate::report) fn print_above(&self, text: &str) {
         // Not `println`: it pads lines with spaces, which look wrong after resizing and when copied.
         // A write error is ignored: the artifacts contain everything.
-        self.all
+        self.progress
             .suspend(|| drop(std::io::stderr().lock().write_all(text.as_bytes())));
     }
 
-    /// Shows the current state.
-    pub(crate) fn draw(&self, lines: String) {
+    /// Replaces the changing lines.
+    pub(in crate::report) fn draw(&self, lines: String) {
         self.bar.set_message(lines);
     }
 
     /// Removes the changing lines.
-    pub(crate) fn close(&self) {
+    pub(in crate::report) fn close(&self) {
         self.bar.finish_and_clear();
-        let _ = self.all.clear();
+        let _ = self.progress.clear();
     }
 }

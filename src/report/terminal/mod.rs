@@ -1,12 +1,13 @@
 //! What people see while joinder runs, and when it ends.
 
-pub(crate) mod event_text;
-pub(crate) mod kinder_lines;
-pub(crate) mod live_frame;
-pub(crate) mod live_view;
-pub(crate) mod mode;
-pub(crate) mod print;
-pub(crate) mod slow_tasks;
-pub(crate) mod summary;
-pub(crate) mod watch_output;
-pub(crate) mod watch_table;
+pub(super) mod cluster_snapshot;
+pub(super) mod event_text;
+pub(super) mod kinder_lines;
+pub(super) mod live_frame;
+pub(super) mod live_view;
+pub(super) mod mode;
+pub(super) mod print;
+pub(super) mod slow_tasks;
+pub(super) mod summary;
+pub(super) mod watch_output;
+mod watch_table;

@@ -1,4 +1,4 @@
-//! How the terminal is used, decided once.
+//! How the terminal is used, decided once, and how text is made safe for whoever reads it.
 
 use std::io::IsTerminal;
 
@@ -7,37 +7,16 @@ use crate::sys::env;
 use crate::sys::secret::mask;
 use crate::sys::terminal::plain;
 
-/// The program's environment.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Around {
-    /// Is standard error a terminal?
-    terminal: bool,
-    /// Is this a CI job?
-    in_ci: bool,
-    /// `TERM`.
-    term: Option<String>,
-    /// Is `NO_COLOR` set?
-    no_color: bool,
-    /// Which system reads the output.
-    reader: Reader,
-}
-
-impl Around {
-    /// The actual environment.
-    pub(crate) fn look() -> Self {
-        Self {
-            reader: Reader::look(),
-            terminal: std::io::stderr().is_terminal(),
-            in_ci: env::in_ci(),
-            term: env::var("TERM"),
-            no_color: env::var("NO_COLOR").is_some(),
-        }
-    }
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::report) struct OutputMode {
+    pub(in crate::report) view: View,
+    pub(in crate::report) use_colour: bool,
+    pub(in crate::report) reader: LogReader,
 }
 
 /// How events are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum View {
+pub(in crate::report) enum View {
     /// Permanent lines, and below them the current state.
     Live,
     /// Lines only.
@@ -46,163 +25,176 @@ pub(crate) enum View {
     Verbose,
 }
 
-/// The system that interprets commands in the output.
+/// Who reads the output. CI systems interpret commands in it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Reader {
-    /// No CI system.
+pub(in crate::report) enum LogReader {
     #[default]
-    People,
+    Person,
     GitHub,
     GitLab,
 }
 
-impl Reader {
-    /// Detected from environment variables.
-    fn look() -> Self {
-        let is_true = |name| env::var(name).is_some_and(|v| v == "true");
-        match (is_true("GITHUB_ACTIONS"), is_true("GITLAB_CI")) {
-            (true, _) => Self::GitHub,
-            (false, true) => Self::GitLab,
-            (false, false) => Self::People,
+#[derive(Clone, Debug, Default)]
+struct Environment {
+    is_stderr_terminal: bool,
+    is_in_ci: bool,
+    /// `TERM`.
+    terminal_type: Option<String>,
+    /// Whether `NO_COLOR` is set.
+    no_color: bool,
+    reader: LogReader,
+}
+
+impl OutputMode {
+    pub(in crate::report) fn detect(verbose: bool) -> Self {
+        let environment = Environment {
+            reader: LogReader::detect(),
+            is_stderr_terminal: std::io::stderr().is_terminal(),
+            is_in_ci: env::in_ci(),
+            terminal_type: env::var("TERM"),
+            no_color: env::var("NO_COLOR").is_some(),
+        };
+        Self::choose(&environment, verbose)
+    }
+
+    /// The live view needs a terminal that can move its cursor, and no CI job; colours only need the terminal.
+    /// `NO_COLOR` only turns off colours.
+    fn choose(environment: &Environment, verbose: bool) -> Self {
+        let is_capable_terminal =
+            environment.is_stderr_terminal && environment.terminal_type.as_deref() != Some("dumb");
+        let is_in_ci = environment.is_in_ci || environment.reader != LogReader::Person;
+
+        let view = if verbose {
+            View::Verbose
+        } else if is_capable_terminal && !is_in_ci {
+            View::Live
+        } else {
+            View::Plain
+        };
+        Self {
+            view,
+            use_colour: is_capable_terminal && !environment.no_color,
+            reader: environment.reader,
         }
     }
 }
 
-/// `text` for either output stream, changed so that a CI system finds no command in it.
-pub fn harmless(text: &str) -> String {
-    safe(text, Reader::look())
+impl LogReader {
+    fn detect() -> Self {
+        if is_variable_true("GITHUB_ACTIONS") {
+            Self::GitHub
+        } else if is_variable_true("GITLAB_CI") {
+            Self::GitLab
+        } else {
+            Self::Person
+        }
+    }
+
+    /// Changes `text` so that this reader finds no command in it.
+    pub(in crate::report) fn escape_commands(self, text: &str) -> String {
+        match self {
+            Self::GitHub => github::escape_commands(text),
+            Self::Person | Self::GitLab => text.to_owned(),
+        }
+    }
 }
 
-/// Text from anywhere, for either output stream: without secrets, and without commands for a terminal or a CI system.
-pub fn printable(text: &str) -> String {
-    harmless(&plain(&mask(text)))
+fn is_variable_true(name: &str) -> bool {
+    env::var(name).is_some_and(|value| value == "true")
+}
+
+/// `text` for either output stream, changed so that a CI system finds no command in it.
+// RENAME: escape_ci_commands
+pub fn harmless(text: &str) -> String {
+    LogReader::detect().escape_commands(text)
 }
 
 /// JSON in which GitHub finds no command, with the same values. `##[` can only be in a string, and no line begins with `::`.
+// RENAME: escape_ci_commands_in_json
 pub fn harmless_json(json: &str) -> String {
     json.replace("##[", r"##\u005b")
 }
 
-/// joinder's own lines, changed so that the CI system finds no command in them.
-pub(crate) fn safe(text: &str, reader: Reader) -> String {
-    match reader {
-        Reader::GitHub => github::neutral(text),
-        _ => text.to_owned(),
-    }
-}
-
-/// The decision.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Mode {
-    pub(crate) view: View,
-    pub(crate) colour: bool,
-    pub(crate) reader: Reader,
-}
-
-/// The live view needs a terminal that can move its cursor, and no CI job; colours only need the terminal.
-/// `NO_COLOR` only turns off colours.
-pub(crate) fn mode(around: &Around, verbose: bool) -> Mode {
-    let able = around.terminal && around.term.as_deref() != Some("dumb");
-    let in_ci = around.in_ci || around.reader != Reader::People;
-    let view = if verbose {
-        View::Verbose
-    } else if able && !in_ci {
-        View::Live
-    } else {
-        View::Plain
-    };
-    Mode {
-        view,
-        colour: able && !around.no_color,
-        reader: around.reader,
-    }
+/// Text from anywhere, for either output stream: without secrets, and without commands for a terminal or a CI system.
+// RENAME: sanitize_for_output
+pub fn printable(text: &str) -> String {
+    harmless(&plain(&mask(text)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn xterm() -> Environment {
+        Environment {
+            is_stderr_terminal: true,
+            terminal_type: Some("xterm".into()),
+            ..Environment::default()
+        }
+    }
+
+    fn xterm_with(change: impl FnOnce(&mut Environment)) -> Environment {
+        let mut environment = xterm();
+        change(&mut environment);
+        environment
+    }
+
+    fn for_person(view: View, use_colour: bool) -> OutputMode {
+        OutputMode {
+            view,
+            use_colour,
+            reader: LogReader::Person,
+        }
+    }
+
     #[test]
     fn changing_lines_are_for_people_at_a_terminal() {
-        let terminal = Around {
-            terminal: true,
-            term: Some("xterm".into()),
-            ..Around::default()
-        };
-        let with = |change: fn(&mut Around)| {
-            let mut around = terminal.clone();
-            change(&mut around);
-            around
-        };
-        for (around, verbose, view, colour, reader) in [
-            (with(|_| {}), false, View::Live, true, Reader::People),
+        for (environment, view, use_colour) in [
+            (xterm(), View::Live, true),
+            (xterm_with(|env| env.terminal_type = None), View::Live, true),
+            (xterm_with(|env| env.no_color = true), View::Live, false),
             (
-                with(|a| a.term = None),
-                false,
-                View::Live,
-                true,
-                Reader::People,
-            ),
-            (
-                with(|a| a.no_color = true),
-                false,
-                View::Live,
-                false,
-                Reader::People,
-            ),
-            (
-                with(|a| a.term = Some("dumb".into())),
-                false,
+                xterm_with(|env| env.terminal_type = Some("dumb".into())),
                 View::Plain,
                 false,
-                Reader::People,
             ),
             (
-                with(|a| a.terminal = false),
-                false,
+                xterm_with(|env| env.is_stderr_terminal = false),
                 View::Plain,
                 false,
-                Reader::People,
             ),
-            (
-                with(|a| a.in_ci = true),
-                false,
-                View::Plain,
-                true,
-                Reader::People,
-            ),
-            (
-                with(|a| a.reader = Reader::GitHub),
-                false,
-                View::Plain,
-                true,
-                Reader::GitHub,
-            ),
-            (
-                with(|a| a.reader = Reader::GitLab),
-                false,
-                View::Plain,
-                true,
-                Reader::GitLab,
-            ),
-            (with(|_| {}), true, View::Verbose, true, Reader::People),
-            (
-                Around::default(),
-                true,
-                View::Verbose,
-                false,
-                Reader::People,
-            ),
+            (xterm_with(|env| env.is_in_ci = true), View::Plain, true),
         ] {
             assert_eq!(
-                mode(&around, verbose),
-                Mode {
-                    view,
-                    colour,
-                    reader
-                },
-                "{around:?} {verbose:?}"
+                OutputMode::choose(&environment, false),
+                for_person(view, use_colour),
+                "{environment:?}"
             );
         }
+    }
+
+    #[test]
+    fn ci_systems_get_plain_lines_even_with_a_terminal() {
+        for reader in [LogReader::GitHub, LogReader::GitLab] {
+            let environment = Environment { reader, ..xterm() };
+            let expected = OutputMode {
+                view: View::Plain,
+                use_colour: true,
+                reader,
+            };
+            assert_eq!(OutputMode::choose(&environment, false), expected);
+        }
+    }
+
+    #[test]
+    fn verbose_output_needs_no_terminal() {
+        assert_eq!(
+            OutputMode::choose(&xterm(), true),
+            for_person(View::Verbose, true)
+        );
+        assert_eq!(
+            OutputMode::choose(&Environment::default(), true),
+            for_person(View::Verbose, false)
+        );
     }
 }

@@ -1,144 +1,154 @@
 //! The lines for an event, as text or as commands of a CI system. Pure.
 
-use super::event_text;
-use super::event_text::words;
-use super::mode::{Mode, Reader, View, safe};
+use super::event_text::{case_end_line, event_line};
+use super::mode::{LogReader, OutputMode, View};
 use crate::event::{Entry, Event};
-use crate::report::ci::{github, gitlab};
-use crate::state::{Case, State};
+use crate::report::case_queries::{find_task, is_one_of_several};
+use crate::report::ci::github;
+use crate::report::ci::gitlab::Section;
+use crate::state::{Case, State, Task};
 use crate::sys::clock::Stamp;
-use crate::text::style::{Tone, paint, plain};
+use crate::text::style::{StyledLine, paint, plain};
 
 /// The output for an event that `run` already includes.
-pub(crate) fn text(entry: &Entry, run: &State, mode: Mode) -> String {
+pub(in crate::report) fn render_event(entry: &Entry, run: &State, mode: OutputMode) -> String {
+    let verbose = mode.view == View::Verbose;
+    let time = time_prefix(entry.at, run);
     let mut text = String::new();
+
     if let Some(case) = run.just_ended() {
-        text += &closed(case, entry.at, run, mode);
+        text += &ci_case_end(case, entry.at, mode.reader);
+        if is_one_of_several(case) {
+            text += &render_line(&time, &case_end_line(case), mode);
+        }
     }
-    let at = at(entry.at, run);
-    let line = words(entry, mode.view == View::Verbose)
-        .map(|(tone, line)| shown(&at, tone, &line, mode))
-        .unwrap_or_default();
-    if let (Event::RunFinished { exit, .. }, Reader::GitHub, true) =
-        (&entry.event, mode.reader, run.done.is_empty())
-    {
-        text += &github::without_case(*exit);
+
+    if let Some(command) = ci_command(entry, run, mode.reader) {
+        text += &command;
     }
-    let Some(case) = &run.case else {
-        return text + &line;
-    };
-    let task = |index: usize| case.tasks.iter().find(|task| task.plan.index == index);
-    // tasks of a group have no section, because sections must not overlap
-    let section = |index: usize| {
-        task(index).filter(|task| mode.reader == Reader::GitLab && task.plan.group.is_none())
-    };
-    text += &match &entry.event {
-        Event::CaseStarted { .. } if mode.reader == Reader::GitHub => github::opened(case),
-        Event::CaseStarted { .. } if mode.reader == Reader::GitLab => {
-            gitlab::open(case, None, entry.at)
+    if let Some(line) = event_line(entry, verbose) {
+        text += &render_line(&time, &line, mode);
+    }
+
+    // Verbose output has already shown these lines.
+    if !verbose && let Some(task) = task_that_just_failed(entry, run) {
+        let indent = " ".repeat(time.len());
+        for output in &task.tail {
+            let line = StyledLine::faint(format!("    | {}", output.replace('\n', " ")));
+            text += &render_line(&indent, &line, mode);
         }
-        Event::TaskStarted { index, .. } if section(*index).is_some() => {
-            gitlab::open(case, Some(*index), entry.at)
-        }
-        // The result is printed after the section, where it is not folded.
-        Event::TaskFinished { index, .. }
-            if section(*index).is_some_and(|task| task.ran.is_some()) =>
-        {
-            gitlab::close(case, Some(*index), entry.at)
-        }
-        _ => String::new(),
-    };
-    text += &line;
-    // -v has already printed them.
-    if let Event::TaskFinished { index, .. } = &entry.event
-        && mode.view != View::Verbose
-        && let Some(task) = task(*index).filter(|task| task.trouble().is_some())
-    {
-        let pad = " ".repeat(at.len());
-        text.extend(task.tail.iter().map(|line| {
-            shown(
-                &pad,
-                Tone::Faint,
-                &format!("    | {}", line.replace('\n', " ")),
-                mode,
-            )
-        }));
     }
     text
 }
 
 /// A line that does not come from an event.
-pub(crate) fn notice(text: &str, now: Stamp, run: &State, mode: Mode) -> String {
-    shown(&at(now, run), Tone::Doubt, &format!("  {text}"), mode)
+pub(in crate::report) fn render_notice(
+    text: &str,
+    now: Stamp,
+    run: &State,
+    mode: OutputMode,
+) -> String {
+    let line = StyledLine::warning(format!("  {text}"));
+    render_line(&time_prefix(now, run), &line, mode)
 }
 
-fn closed(case: &Case, at: Stamp, run: &State, mode: Mode) -> String {
-    let line = if case.of > 1 {
-        shown(
-            &self::at(at, run),
-            event_text::came_to(case.end()).0,
-            &event_text::case_ended(case),
-            mode,
-        )
-    } else {
-        String::new()
-    };
-    match mode.reader {
-        Reader::People => line,
-        Reader::GitHub => github::closed(case) + &line,
-        Reader::GitLab => gitlab::close(case, None, at) + &line,
+fn ci_case_end(case: &Case, time: Stamp, reader: LogReader) -> String {
+    match reader {
+        LogReader::Person => String::new(),
+        LogReader::GitHub => github::end_group(case),
+        LogReader::GitLab => Section::Case.end(case, time),
     }
 }
 
-fn at(now: Stamp, run: &State) -> String {
-    format!(
-        "{:7.1}s ",
-        run.began
-            .map(|began| now.since(began))
-            .unwrap_or_default()
-            .as_secs_f64()
-    )
+/// What a CI system gets before the event's line.
+fn ci_command(entry: &Entry, run: &State, reader: LogReader) -> Option<String> {
+    match reader {
+        LogReader::Person => None,
+        LogReader::GitHub => github_command(&entry.event, run),
+        LogReader::GitLab => gitlab_command(entry, run.case.as_ref()?),
+    }
 }
 
-fn shown(at: &str, tone: Tone, line: &str, mode: Mode) -> String {
-    format!(
-        "{at}{}\n",
-        paint(tone, &safe(&plain(line), mode.reader), mode.colour)
-    )
+fn github_command(event: &Event, run: &State) -> Option<String> {
+    match event {
+        Event::CaseStarted { .. } => run.case.as_ref().map(github::start_group),
+        Event::RunFinished { exit, .. } if run.done.is_empty() => {
+            Some(github::annotate_run_without_case(*exit))
+        }
+        _ => None,
+    }
+}
+
+fn gitlab_command(entry: &Entry, case: &Case) -> Option<String> {
+    match entry.event {
+        Event::CaseStarted { .. } => Some(Section::Case.start(case, entry.at)),
+        Event::TaskStarted { index, .. } if has_gitlab_section(find_task(case, index)?) => {
+            Some(Section::Task { index }.start(case, entry.at))
+        }
+        // The result is printed after the section, where it is not folded.
+        Event::TaskFinished { index, .. } if has_gitlab_section(find_task(case, index)?) => {
+            Some(Section::Task { index }.end(case, entry.at))
+        }
+        _ => None,
+    }
+}
+
+/// A task gets its section when it starts. Tasks of a group get none, because sections must not overlap.
+fn has_gitlab_section(task: &Task) -> bool {
+    task.ran.is_some() && task.plan.group.is_none()
+}
+
+fn task_that_just_failed<'a>(entry: &Entry, run: &'a State) -> Option<&'a Task> {
+    let Event::TaskFinished { index, .. } = entry.event else {
+        return None;
+    };
+    find_task(run.case.as_ref()?, index).filter(|task| task.trouble().is_some())
+}
+
+fn time_prefix(now: Stamp, run: &State) -> String {
+    let elapsed = run.began.map(|start| now.since(start)).unwrap_or_default();
+    format!("{:7.1}s ", elapsed.as_secs_f64())
+}
+
+fn render_line(prefix: &str, line: &StyledLine, mode: OutputMode) -> String {
+    let text = mode.reader.escape_commands(&plain(&line.text));
+    format!("{prefix}{}\n", paint(line.tone, &text, mode.use_colour))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::fixture::{Script, stamp};
+    use crate::state::fixture::{Script, run_of, stamp};
 
-    fn printed(script: &Script, mode: Mode) -> String {
+    fn printed(script: &Script, mode: OutputMode) -> String {
         let mut run = State::default();
-        script.entries.iter().fold(String::new(), |all, entry| {
+        let mut text = String::new();
+        for entry in &script.entries {
             run.apply(entry);
-            all + &text(entry, &run, mode)
-        })
+            text += &render_event(entry, &run, mode);
+        }
+        text
     }
 
-    fn mode(view: View, reader: Reader) -> Mode {
-        Mode {
+    fn mode(view: View, reader: LogReader) -> OutputMode {
+        OutputMode {
             view,
-            colour: false,
+            use_colour: false,
             reader,
         }
     }
 
     #[test]
     fn plain_lines_show_output_only_below_what_failed() {
-        let text = printed(&Script::failing(), mode(View::Plain, Reader::People));
+        let text = printed(&Script::failing(), mode(View::Plain, LogReader::Person));
         insta::assert_snapshot!("plain_failing", text);
         assert!(
             !text.contains("| joinder-control-plane-3: line 5 of"),
             "the last 20 alone"
         );
-        let colour = Mode {
-            colour: true,
-            ..mode(View::Plain, Reader::People)
+        let colour = OutputMode {
+            use_colour: true,
+            ..mode(View::Plain, LogReader::Person)
         };
         insta::assert_snapshot!("plain_colour", printed(&Script::passing(), colour));
     }
@@ -147,7 +157,7 @@ mod tests {
     fn verbose_lines_show_phases_and_output_as_they_come() {
         insta::assert_snapshot!(
             "verbose_failing",
-            printed(&Script::failing(), mode(View::Verbose, Reader::People))
+            printed(&Script::failing(), mode(View::Verbose, LogReader::Person))
         );
     }
 
@@ -155,7 +165,7 @@ mod tests {
     fn each_case_of_a_matrix_has_its_line() {
         insta::assert_snapshot!(
             "plain_matrix",
-            printed(&Script::matrix(), mode(View::Plain, Reader::People))
+            printed(&Script::matrix(), mode(View::Plain, LogReader::Person))
         );
     }
 
@@ -163,48 +173,55 @@ mod tests {
     fn github_reads_our_commands_and_nobody_elses() {
         insta::assert_snapshot!(
             "github_failing",
-            printed(&Script::failing(), mode(View::Plain, Reader::GitHub))
+            printed(&Script::failing(), mode(View::Plain, LogReader::GitHub))
         );
         for view in [View::Plain, View::Verbose] {
-            let text = printed(&Script::hostile(), mode(view, Reader::GitHub));
+            let text = printed(&Script::hostile(), mode(view, LogReader::GitHub));
             let commands: Vec<&str> = text
                 .lines()
-                .filter(|l| l.trim_start().starts_with("::") || l.contains("##["))
+                .filter(|line| line.trim_start().starts_with("::") || line.contains("##["))
                 .collect();
-            let ours = ["::group::", "::endgroup::", "::error file="];
-            assert!(
-                commands
-                    .iter()
-                    .all(|c| ours.iter().any(|o| c.starts_with(o))),
-                "{commands:#?}"
-            );
+
+            let expected = ["::group::", "::endgroup::", "::error file="];
+            for command in &commands {
+                assert!(
+                    expected.iter().any(|start| command.starts_with(start)),
+                    "{commands:#?}"
+                );
+            }
             assert_eq!(commands.len(), 4, "{commands:#?}");
             assert!(text.chars().all(|c| c == '\n' || !c.is_control()));
         }
     }
 
     #[test]
-    fn a_broken_invariant_is_told_at_once_and_annotated() {
+    fn a_broken_invariant_is_printed_at_once_and_annotated() {
         insta::assert_snapshot!(
             "github_broken",
-            printed(&Script::broken(), mode(View::Plain, Reader::GitHub))
+            printed(&Script::broken(), mode(View::Plain, LogReader::GitHub))
         );
-        let passed = printed(&Script::broken(), mode(View::Plain, Reader::People));
+
+        let text = printed(&Script::broken(), mode(View::Plain, LogReader::Person));
         assert!(
-            passed.contains("FAIL I2 same-list") && !passed.contains("I1 one-cluster"),
-            "{passed}"
+            text.contains("FAIL I2 same-list") && !text.contains("I1 one-cluster"),
+            "{text}"
         );
     }
 
     #[test]
-    fn github_hears_of_a_run_that_never_had_a_case() {
-        let text = printed(&Script::new().finish(4), mode(View::Plain, Reader::GitHub));
-        assert!(text.contains("\n::error title=joinder::joinder ended with exit code 4 before its first case started"), "{text}");
+    fn github_gets_an_error_for_a_run_that_never_had_a_case() {
+        let text = printed(
+            &Script::new().finish(4),
+            mode(View::Plain, LogReader::GitHub),
+        );
+        let annotation =
+            "\n::error title=joinder::joinder ended with exit code 4 before its first case started";
+        assert!(text.contains(annotation), "{text}");
     }
 
     #[test]
     fn gitlab_sections_open_and_close_in_pairs() {
-        let text = printed(&Script::failing(), mode(View::Plain, Reader::GitLab));
+        let text = printed(&Script::failing(), mode(View::Plain, LogReader::GitLab));
         insta::assert_snapshot!(
             "gitlab_failing",
             text.replace('\r', "\\r").replace('\x1b', "\\e")
@@ -215,36 +232,36 @@ mod tests {
             Script::hostile(),
             Script::stopped(),
         ] {
-            let text = printed(&script, mode(View::Verbose, Reader::GitLab));
-            let mut open: Vec<&str> = Vec::new();
-            for marker in text
-                .split("section_")
-                .skip(1)
-                .filter(|marker| marker.contains("\r\x1b[0K"))
-            {
-                let name = marker
-                    .split(':')
-                    .nth(2)
-                    .and_then(|rest| rest.split(['[', '\r']).next())
-                    .expect("a name");
-                match marker.split(':').next() {
-                    Some("start") => open.push(name),
-                    Some("end") => assert_eq!(open.pop(), Some(name)),
-                    other => panic!("{other:?}"),
-                }
-            }
-            assert!(open.is_empty(), "{open:?}");
+            assert_sections_are_nested(&printed(&script, mode(View::Verbose, LogReader::GitLab)));
         }
+    }
+
+    fn assert_sections_are_nested(text: &str) {
+        let markers = text
+            .split("section_")
+            .skip(1)
+            .filter(|marker| marker.contains("\r\x1b[0K"));
+
+        let mut open = Vec::new();
+        for marker in markers {
+            let fields: Vec<&str> = marker.split([':', '[', '\r']).collect();
+            match fields[..] {
+                ["start", _time, name, ..] => open.push(name),
+                ["end", _time, name, ..] => assert_eq!(open.pop(), Some(name)),
+                _ => panic!("{marker:?}"),
+            }
+        }
+        assert!(open.is_empty(), "{open:?}");
     }
 
     #[test]
     fn a_notice_has_its_time() {
-        let run = crate::state::fixture::run_of(&Script::joining());
-        let line = notice(
+        let run = run_of(&Script::joining());
+        let line = render_notice(
             "slow: join runs",
             stamp(61_000),
             &run,
-            mode(View::Plain, Reader::People),
+            mode(View::Plain, LogReader::Person),
         );
         assert_eq!(line, "   61.0s   slow: join runs\n");
     }

@@ -3,44 +3,57 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::state::{State, TaskState};
+use crate::report::case_queries::is_group;
+use crate::state::{Case, ClusterState, State, TaskState};
 use crate::sys::clock::{Stamp, human};
-use crate::text::style::unless_empty;
+use crate::text::style::surround_nonempty;
 
-/// A task is slow after this time, whatever its limit.
-const SLOW: Duration = Duration::from_mins(1);
-/// Maximum number of nodes to name.
-const MOST_NODES: usize = 5;
+/// A task is slow after half of its timeout, and at the latest after this time.
+const ALWAYS_SLOW_AFTER: Duration = Duration::from_mins(1);
+const MAX_NAMED_NODES: usize = 5;
 
-/// What was reported: indexes of cases and tasks.
 #[derive(Default)]
-pub(crate) struct Slow(BTreeSet<(usize, usize)>);
+pub(in crate::report) struct SlowTasks {
+    reported: BTreeSet<TaskId>,
+}
 
-impl Slow {
-    /// Tasks that have become slow, with the current work of the nodes.
-    pub(crate) fn notices(&mut self, run: &State, now: Stamp) -> Vec<String> {
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct TaskId {
+    case_index: usize,
+    task_index: usize,
+}
+
+impl SlowTasks {
+    /// Tasks that have become slow since the last call, with the current work of the nodes.
+    pub(in crate::report) fn new_notices(&mut self, run: &State, now: Stamp) -> Vec<String> {
         let Some(case) = &run.case else {
             return Vec::new();
         };
+
         let mut notices = Vec::new();
         for task in &case.tasks {
-            // a group is only slow because of its tasks, which are reported themselves
-            let is_group = case
-                .tasks
-                .iter()
-                .any(|other| other.plan.group == Some(task.plan.index));
             let TaskState::Running { began } = task.state else {
                 continue;
             };
-            if !is_group
-                && now.since(began) >= (task.plan.limit / 2).min(SLOW)
-                && self.0.insert((case.index, task.plan.index))
-            {
-                let (took, limit) = (human(now.since(began)), human(task.plan.limit));
+            let elapsed = now.since(began);
+            let is_slow = elapsed >= (task.plan.limit / 2).min(ALWAYS_SLOW_AFTER);
+            // a group is only slow because of its tasks, which are reported themselves
+            if !is_slow || is_group(case, task) {
+                continue;
+            }
+
+            let id = TaskId {
+                case_index: case.index,
+                task_index: task.plan.index,
+            };
+            if self.reported.insert(id) {
+                let busy_nodes = describe_busy_nodes(&run.cluster, case, now);
                 notices.push(format!(
-                    "slow: {} has been running for {took} (limit {limit}){}",
+                    "slow: {} has been running for {} (limit {}){}",
                     task.plan.name,
-                    doing(run, now)
+                    human(elapsed),
+                    human(task.plan.limit),
+                    surround_nonempty("; ", &busy_nodes, "")
                 ));
             }
         }
@@ -48,29 +61,27 @@ impl Slow {
     }
 }
 
-fn doing(run: &State, now: Stamp) -> String {
-    let short = |name| run.case.as_ref().map_or(name, |case| case.short(name));
-    let busy = run
-        .cluster
-        .sorted()
-        .into_iter()
-        .filter(|(_, node)| !node.gone)
-        .filter_map(|(name, node)| {
-            let (activity, since) = node.activity()?;
-            activity.is_busy().then(|| {
-                format!(
-                    "{} in {activity} for {}",
-                    short(name),
-                    human(now.since(since))
-                )
-            })
-        });
-    let mut nodes: Vec<String> = busy.collect();
-    if nodes.len() > MOST_NODES {
-        let more = nodes.split_off(MOST_NODES).len();
-        nodes.push(format!("and {more} more"));
+fn describe_busy_nodes(cluster: &ClusterState, case: &Case, now: Stamp) -> String {
+    let mut nodes = Vec::new();
+    for (name, node) in cluster.sorted() {
+        if !node.gone
+            && let Some((activity, since)) = node.activity()
+            && activity.is_busy()
+        {
+            nodes.push(format!(
+                "{} in {activity} for {}",
+                case.short(name),
+                human(now.since(since))
+            ));
+        }
     }
-    unless_empty("; ", &nodes.join(", "), "")
+
+    if nodes.len() > MAX_NAMED_NODES {
+        let unnamed = nodes.len() - MAX_NAMED_NODES;
+        nodes.truncate(MAX_NAMED_NODES);
+        nodes.push(format!("and {unnamed} more"));
+    }
+    nodes.join(", ")
 }
 
 #[cfg(test)]
@@ -86,19 +97,21 @@ mod tests {
             script.start_case(&[("join", limit)]);
             let started = script.starts(1, "join");
             script.kubeadm("joinder-control-plane-2", "join");
-            let (run, mut slow) = (run_of(&script), Slow::default());
-            let after = |s: u64| Stamp {
-                mono: started.at.mono + s * 1_000_000_000,
-                ..started.at
-            };
-            assert!(slow.notices(&run, after(slow_at - 1)).is_empty());
-            let notices = slow.notices(&run, after(slow_at));
+            let run = run_of(&script);
+            let mut slow_tasks = SlowTasks::default();
+            let [just_before, when_slow, just_after] = [slow_at - 1, slow_at, slow_at + 1]
+                .map(|seconds| started.at.after(Duration::from_secs(seconds)));
+
+            assert!(slow_tasks.new_notices(&run, just_before).is_empty());
+
+            let notices = slow_tasks.new_notices(&run, when_slow);
             assert_eq!(notices.len(), 1);
             assert!(
                 notices[0].contains("joinder-control-plane-2 in join begins"),
                 "{notices:?}"
             );
-            assert!(slow.notices(&run, after(slow_at + 1)).is_empty(), "twice");
+
+            assert!(slow_tasks.new_notices(&run, just_after).is_empty(), "twice");
         }
     }
 
@@ -106,7 +119,7 @@ mod tests {
     fn a_group_leaves_it_to_its_tasks_to_be_slow() {
         let mut script = Script::grouped();
         script.ends(3, "exec in all", Outcome::Passed, false);
-        let notices = Slow::default().notices(&run_of(&script), stamp(120_000));
+        let notices = SlowTasks::default().new_notices(&run_of(&script), stamp(120_000));
         assert_eq!(notices.len(), 1, "{notices:?}");
         assert!(
             notices[0].starts_with("slow: join others has been running for"),

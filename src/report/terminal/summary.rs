@@ -1,399 +1,358 @@
 //! The result of a run, printed at its end: where the time went, the verdicts with failures first, and how to run a case again. Pure.
 
-use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::event_text::{came_to, case_ended};
-use super::live_frame;
-use crate::event::{Moment, Outcome, Verdict, Work};
+use super::event_text::case_end_line;
+use crate::event::{Outcome, Verdict};
 use crate::ledger::statistics;
-use crate::state::{Case, CaseEnd, Seen, State, Task, TaskState};
-use crate::sys::clock::{Stamp, human};
-use crate::text::style::{Tone, counted, fit, painted, plain, unless_empty, verdict, width};
+use crate::report::case_queries::{
+    describe_case_counts, expected_and_actual, is_one_of_several, task_verdicts,
+};
+use crate::report::node_times::NodeTimes;
+use crate::state::{Case, CaseEnd, ClusterState, Seen, State, Task, TaskState};
+use crate::sys::clock::human;
+use crate::text::style::{
+    StyledLine, Tone, display_width, fit_to_width, join_counts, paint_lines, surround_nonempty,
+    verdict_label,
+};
 
-/// The path of a run's artifacts, or why they are incomplete; `None` if it has none.
-pub type Written = Option<Result<PathBuf, String>>;
+/// Width of the first column, which says what a line is about.
+const LABEL_WIDTH: usize = 12;
+/// If more invariants are not applicable, there was no cluster to observe, and their names are enough. The page has all reasons.
+const MAX_LISTED_REASONS: usize = 4;
 
-/// The closing lines.
-pub(crate) fn text(
+/// The closing lines; empty if the run has not ended.
+pub(in crate::report) fn render_summary(
     run: &State,
     artifacts: Option<&Result<PathBuf, String>>,
-    colour: bool,
+    use_colour: bool,
 ) -> String {
-    let Some((exit, took)) = run.finished else {
+    let Some((exit_code, took)) = run.finished else {
         return String::new();
     };
-    let mut lines: Vec<(Tone, String)> = Vec::new();
-    let several = run.done.iter().any(|case| case.of > 1);
-    if !several {
-        lines.extend(
-            run.done
-                .iter()
-                .flat_map(|case| table(run, case))
-                .map(|line| (Tone::Plain, line)),
-        );
+    let mut summary = Summary {
+        run,
+        has_several_cases: run.done.iter().any(is_one_of_several),
+        lines: Vec::new(),
+    };
+
+    summary.add_node_times();
+    summary.add_cases();
+    if let Some(artifacts) = artifacts {
+        summary.add_artifacts(artifacts);
     }
-    let mut cases: Vec<&Case> = run.done.iter().collect();
-    cases.sort_by_key(|case| case.end());
-    for case in cases {
-        // Among hundreds of cases, passed ones need no line.
-        if several && case.end() != CaseEnd::Passed {
-            lines.push((came_to(case.end()).0, case_ended(case)));
-        }
-        lines.extend(steps(case));
-        lines.extend(
-            case.invariants(Verdict::Fail)
-                .flat_map(|seen| judgement(verdict(Verdict::Fail), "", seen)),
-        );
-        lines.extend(verdicts(case, Verdict::Inconclusive..=Verdict::Fail));
-        lines.extend(
-            case.invariants(Verdict::Inconclusive)
-                .flat_map(|seen| judgement(verdict(Verdict::Inconclusive), "", seen)),
-        );
-        if let (Some(command), CaseEnd::Failed | CaseEnd::Inconclusive) =
-            (case.repeat(), case.end())
-        {
-            lines.push((Tone::Plain, format!("again        {command}")));
-        }
-        let rest = if several {
-            Verdict::Known..=Verdict::Known
-        } else {
-            Verdict::Pass..=Verdict::Known
-        };
-        lines.extend(verdicts(case, rest));
-        if !several {
-            lines.extend(invariants(case));
-            lines.extend(writes(run));
-        }
-        if !case.left.is_empty() {
-            lines.push((Tone::Bad, format!("LEFT         {}", case.left.join("; "))));
-        }
-    }
-    match artifacts {
-        Some(Ok(path)) => lines.push((Tone::Plain, format!("artifacts    {}", path.display()))),
-        Some(Err(why)) => lines.push((Tone::Bad, format!("artifacts    incomplete: {why}"))),
-        None => {}
-    }
-    if several {
-        lines.push((
-            Tone::Plain,
-            format!("cases        {}", live_frame::cases(run)),
+    summary.add_statistics();
+    summary.add_result(exit_code, took, artifacts.is_some_and(Result::is_err));
+
+    format!("\n{}\n", paint_lines(&summary.lines, use_colour))
+}
+
+struct Summary<'a> {
+    run: &'a State,
+    /// Then only problems are listed, because there may be hundreds of cases.
+    has_several_cases: bool,
+    lines: Vec<StyledLine>,
+}
+
+impl Summary<'_> {
+    fn add_line(&mut self, tone: Tone, label: &str, text: &str) {
+        self.lines.push(StyledLine::new(
+            tone,
+            format!("{label:<LABEL_WIDTH$} {text}"),
         ));
     }
-    lines.extend(
-        statistics::lines(run)
-            .into_iter()
-            .map(|line| (Tone::Plain, format!("rounds       {line}"))),
-    );
-    let tone = if exit == 0 { Tone::Good } else { Tone::Bad };
-    // see cli/run.rs: a pass cannot be verified if its record is incomplete
-    let code = match exit {
-        0 if artifacts.is_some_and(Result::is_err) => {
-            "not counted as passed: its record is incomplete".to_owned()
+
+    fn add_node_times(&mut self) {
+        if self.has_several_cases {
+            return;
         }
-        0 if run
-            .done
-            .iter()
-            .any(|case| case.verdicts(Verdict::Known) > 0) =>
+
+        for case in &self.run.done {
+            let table = NodeTimes::new(&self.run.cluster, case).to_cells();
+            if !table.is_empty() {
+                self.lines
+                    .extend(align_table(&table).into_iter().map(StyledLine::plain));
+                self.lines.push(StyledLine::plain(""));
+            }
+        }
+    }
+
+    /// The worst first.
+    fn add_cases(&mut self) {
+        let mut cases: Vec<&Case> = self.run.done.iter().collect();
+        cases.sort_by_key(|case| case.end());
+
+        for case in cases {
+            if self.has_several_cases && case.end() != CaseEnd::Passed {
+                self.lines.push(case_end_line(case));
+            }
+            self.add_problems(case);
+            if !self.has_several_cases {
+                self.add_expectations(case, Verdict::Pass);
+                self.add_invariant_names(case, Verdict::Pass, "held");
+                self.add_invariant_names(case, Verdict::Known, "known");
+                self.add_invariant_names(case, Verdict::NotApplicable, "n/a");
+                self.add_write_gaps(&self.run.cluster);
+            }
+            if !case.left.is_empty() {
+                self.add_line(Tone::Bad, "LEFT", &case.left.join("; "));
+            }
+        }
+    }
+
+    fn add_problems(&mut self, case: &Case) {
+        for task in &case.tasks {
+            self.add_unsuccessful_step(task);
+        }
+
+        self.add_invariants(case, Verdict::Fail);
+        self.add_expectations(case, Verdict::Fail);
+        self.add_expectations(case, Verdict::Inconclusive);
+        self.add_invariants(case, Verdict::Inconclusive);
+
+        if matches!(case.end(), CaseEnd::Failed | CaseEnd::Inconclusive)
+            && let Some(command) = case.repeat()
         {
-            "exit code 0: only known failures".to_owned()
+            self.add_line(Tone::Plain, "again", command);
         }
-        // docs/reference/exit-codes.md
-        130 => "stopped by SIGINT, exit code 130".to_owned(),
-        143 => "stopped by SIGTERM, exit code 143".to_owned(),
-        _ => format!("exit code {exit}"),
-    };
-    let (tasks, verdicts) = (
-        unless_empty("tasks ", &tasks(run), "; "),
-        unless_empty("verdicts ", &judged(run), "; "),
-    );
-    lines.push((
-        tone,
-        format!("result       {tasks}{verdicts}{}, {code}", human(took)),
-    ));
-    format!("\n{}\n", painted(&lines, colour))
-}
+        self.add_expectations(case, Verdict::Known);
+    }
 
-/// The number of tasks by result.
-fn tasks(run: &State) -> String {
-    let result = |task: &Task| match &task.state {
-        _ if task.failed() => "failed",
-        _ if task.stopped() => "stopped",
-        TaskState::Ended {
-            outcome: Outcome::Skipped { .. },
-            ..
-        } => "skipped",
-        TaskState::Ended {
-            outcome: Outcome::Passed,
-            ..
-        } => "passed",
-        _ => "failed but ignored",
-    };
-    let results: Vec<&str> = run
-        .done
-        .iter()
-        .flat_map(|case| &case.tasks)
-        .map(result)
-        .collect();
-    let words = [
-        "passed",
-        "failed",
-        "failed but ignored",
-        "skipped",
-        "stopped",
-    ];
-    counted(&words.map(|word| {
-        (
-            results.iter().filter(|result| **result == word).count(),
-            word,
-        )
-    }))
-}
-
-/// The number of verdicts by result. Ignored failures are not counted as failed.
-fn judged(run: &State) -> String {
-    let count = |verdict: Verdict| {
-        let tasks = run
-            .done
-            .iter()
-            .flat_map(|case| &case.tasks)
-            .filter(|task| verdict != Verdict::Fail || !task.forgiven());
-        tasks
-            .flat_map(|task| &task.verdicts)
-            .filter(|seen| seen.judgement.verdict == verdict)
-            .count()
-    };
-    let words = [
-        (Verdict::Pass, "passed"),
-        (Verdict::Fail, "failed"),
-        (Verdict::Inconclusive, "inconclusive"),
-        (Verdict::Known, "known"),
-    ];
-    counted(&words.map(|(verdict, word)| (count(verdict), word)))
-}
-
-/// Failed steps, and the one that a signal interrupted.
-fn steps(case: &Case) -> Vec<(Tone, String)> {
-    let line = |task: &Task| {
+    /// Adds a line if the task's step failed, or a signal interrupted it.
+    fn add_unsuccessful_step(&mut self, task: &Task) {
+        let name = &task.plan.name;
         if let TaskState::Ended {
             outcome: Outcome::Stopped,
             took,
             ..
-        } = &task.state
+        } = task.state
         {
-            return Some((
+            self.add_line(
                 Tone::Bad,
-                format!(
-                    "{:<12} {}: after {}",
-                    "STOPPED",
-                    task.plan.name,
-                    human(*took)
-                ),
+                "STOPPED",
+                &format!("{name}: after {}", human(took)),
+            );
+            return;
+        }
+        let Some(reason) = task.trouble() else {
+            return;
+        };
+
+        let line_break = format!("\n{:LABEL_WIDTH$} ", "");
+        let text = format!("{name}: {}", reason.replace('\n', &line_break));
+        if task.failed() {
+            self.add_line(Tone::Bad, "FAIL", &text);
+        } else {
+            self.add_line(Tone::Warning, "IGNORED", &text);
+        }
+    }
+
+    fn add_expectations(&mut self, case: &Case, verdict: Verdict) {
+        for (task, check) in task_verdicts(case) {
+            if check.judgement.verdict != verdict {
+                continue;
+            }
+
+            let text = format!("{} / {}", task.plan.name, describe_check(check));
+            if verdict == Verdict::Fail && task.forgiven() {
+                self.add_line(Tone::Warning, "IGNORED", &text);
+            } else {
+                self.add_line(Tone::for_verdict(verdict), verdict_label(verdict), &text);
+            }
+
+            if verdict != Verdict::Pass {
+                self.add_samples(check);
+            }
+        }
+    }
+
+    fn add_invariants(&mut self, case: &Case, verdict: Verdict) {
+        for check in case.invariants(verdict) {
+            self.add_line(
+                Tone::for_verdict(verdict),
+                verdict_label(verdict),
+                &describe_check(check),
+            );
+            self.add_samples(check);
+        }
+    }
+
+    fn add_samples(&mut self, check: &Seen) {
+        for sample in check.lines() {
+            self.add_line(Tone::Faint, "", &sample);
+        }
+    }
+
+    /// One line for all invariants with this verdict.
+    fn add_invariant_names(&mut self, case: &Case, verdict: Verdict, label: &str) {
+        let with_reasons = verdict == Verdict::NotApplicable
+            && case.invariants(verdict).count() <= MAX_LISTED_REASONS;
+
+        let mut names = Vec::new();
+        for Seen { judgement, .. } in case.invariants(verdict) {
+            if with_reasons {
+                names.push(format!("{} ({})", judgement.name, judgement.saw));
+            } else {
+                names.push(judgement.name.clone());
+            }
+        }
+
+        if !names.is_empty() {
+            self.add_line(Tone::Faint, label, &names.join(", "));
+        }
+    }
+
+    fn add_write_gaps(&mut self, cluster: &ClusterState) {
+        let Some((start, end)) = cluster.silence.longest else {
+            return;
+        };
+
+        let mut gaps = vec![format!("longest gap {}", human(end.since(start)))];
+        if let Some((start, end)) = cluster.api_silence.longest {
+            gaps.push(format!(
+                "through the API server {}",
+                human(end.since(start))
             ));
         }
-        let (tone, word) = if task.failed() {
-            (Tone::Bad, "FAIL")
-        } else {
-            (Tone::Doubt, "IGNORED")
-        };
-        Some((
-            tone,
-            format!(
-                "{word:<12} {}: {}",
-                task.plan.name,
-                task.trouble()?.replace('\n', "\n             ")
-            ),
-        ))
-    };
-    case.tasks.iter().filter_map(line).collect()
-}
-
-/// A verdict, with the samples behind it if it did not pass.
-fn judgement((tone, word): (Tone, &str), task: &str, seen: &Seen) -> Vec<(Tone, String)> {
-    let j = &seen.judgement;
-    let passed = j.verdict == Verdict::Pass;
-    let numbers: Vec<String> = j.evidence.iter().map(u64::to_string).collect();
-    let events = if passed && !numbers.is_empty() {
-        format!(" (events {})", numbers.join(", "))
-    } else {
-        String::new()
-    };
-    let mut lines = vec![(
-        tone,
-        format!(
-            "{word:<12} {task}{}: wanted {}; saw {}{events}",
-            j.name, j.wanted, j.saw
-        ),
-    )];
-    if !passed {
-        lines.extend(
-            seen.lines()
-                .map(|sample| (Tone::Faint, format!("             {sample}"))),
-        );
+        self.add_line(Tone::Faint, "writes", &gaps.join(", "));
     }
-    lines
-}
 
-/// Up to this many invariants that are not applicable are listed with their reasons.
-const MOST_REASONS: usize = 4;
+    fn add_artifacts(&mut self, artifacts: &Result<PathBuf, String>) {
+        match artifacts {
+            Ok(path) => self.add_line(Tone::Plain, "artifacts", &path.display().to_string()),
+            Err(error) => self.add_line(Tone::Bad, "artifacts", &format!("incomplete: {error}")),
+        }
+    }
 
-/// All other invariants in a few lines: held, known, and not applicable.
-fn invariants(case: &Case) -> Vec<(Tone, String)> {
-    let line = |(what, verdict): (&str, Verdict)| {
-        // If there are many, there was no cluster to observe, and the names are enough. The page contains all reasons.
-        let few = case.invariants(verdict).count() <= MOST_REASONS;
-        let has_reasons = few && verdict == Verdict::NotApplicable;
-        let name = |seen: &Seen| {
-            let j = &seen.judgement;
-            if has_reasons {
-                format!("{} ({})", j.name, j.saw)
-            } else {
-                j.name.clone()
+    fn add_statistics(&mut self) {
+        if self.has_several_cases {
+            self.add_line(Tone::Plain, "cases", &describe_case_counts(self.run));
+        }
+        for line in statistics::lines(self.run) {
+            self.add_line(Tone::Plain, "rounds", &line);
+        }
+    }
+
+    fn add_result(&mut self, exit_code: u8, took: Duration, is_record_incomplete: bool) {
+        let tasks = surround_nonempty("tasks ", &describe_task_counts(self.run), "; ");
+        let verdicts = surround_nonempty("verdicts ", &describe_verdict_counts(self.run), "; ");
+        let exit = match exit_code {
+            // a pass cannot be verified if its record is incomplete, so the program will fail
+            0 if is_record_incomplete => "not counted as passed: its record is incomplete".into(),
+            0 if count_verdicts(self.run, Verdict::Known) > 0 => {
+                "exit code 0: only known failures".into()
             }
+            // docs/reference/exit-codes.md
+            130 => "stopped by SIGINT, exit code 130".into(),
+            143 => "stopped by SIGTERM, exit code 143".into(),
+            _ => format!("exit code {exit_code}"),
         };
-        let names: Vec<String> = case.invariants(verdict).map(name).collect();
-        (!names.is_empty()).then(|| (Tone::Faint, format!("{what:<12} {}", names.join(", "))))
-    };
-    let all = [
-        ("held", Verdict::Pass),
-        ("known", Verdict::Known),
-        ("n/a", Verdict::NotApplicable),
-    ];
-    all.into_iter().filter_map(line).collect()
+
+        let tone = if exit_code == 0 {
+            Tone::Good
+        } else {
+            Tone::Bad
+        };
+        self.add_line(
+            tone,
+            "result",
+            &format!("{tasks}{verdicts}{}, {exit}", human(took)),
+        );
+    }
 }
 
-/// The longest times without a successful write.
-fn writes(run: &State) -> Option<(Tone, String)> {
-    let took = |(from, to): (Stamp, Stamp)| human(to.since(from));
-    let api = run
-        .cluster
-        .api_silence
-        .longest
-        .map(|gap| format!(", through the API server {}", took(gap)))
-        .unwrap_or_default();
-    let longest = run.cluster.silence.longest?;
-    Some((
-        Tone::Faint,
-        format!("writes       longest gap {}{api}", took(longest)),
-    ))
+/// A check that passed only gets the numbers of its samples.
+fn describe_check(check: &Seen) -> String {
+    let judgement = &check.judgement;
+    let text = format!("{}: {}", judgement.name, expected_and_actual(check));
+    if judgement.verdict != Verdict::Pass || judgement.evidence.is_empty() {
+        return text;
+    }
+
+    let numbers: Vec<String> = judgement.evidence.iter().map(u64::to_string).collect();
+    format!("{text} (events {})", numbers.join(", "))
 }
 
-/// Verdicts, worst first.
-fn verdicts(case: &Case, which: RangeInclusive<Verdict>) -> Vec<(Tone, String)> {
-    let mut sorted: Vec<(&Task, &Seen)> = case
-        .tasks
+#[derive(Default)]
+struct TaskCounts {
+    passed: usize,
+    failed: usize,
+    ignored: usize,
+    skipped: usize,
+    stopped: usize,
+}
+
+fn describe_task_counts(run: &State) -> String {
+    let mut counts = TaskCounts::default();
+    for task in run.done.iter().flat_map(|case| &case.tasks) {
+        match &task.state {
+            _ if task.failed() => counts.failed += 1,
+            _ if task.stopped() => counts.stopped += 1,
+            TaskState::Ended {
+                outcome: Outcome::Skipped { .. },
+                ..
+            } => counts.skipped += 1,
+            TaskState::Ended {
+                outcome: Outcome::Passed,
+                ..
+            } => counts.passed += 1,
+            _ => counts.ignored += 1,
+        }
+    }
+
+    join_counts(&[
+        (counts.passed, "passed"),
+        (counts.failed, "failed"),
+        (counts.ignored, "failed but ignored"),
+        (counts.skipped, "skipped"),
+        (counts.stopped, "stopped"),
+    ])
+}
+
+fn describe_verdict_counts(run: &State) -> String {
+    join_counts(&[
+        (count_verdicts(run, Verdict::Pass), "passed"),
+        (count_verdicts(run, Verdict::Fail), "failed"),
+        (count_verdicts(run, Verdict::Inconclusive), "inconclusive"),
+        (count_verdicts(run, Verdict::Known), "known"),
+    ])
+}
+
+/// Ignored failures are not counted.
+fn count_verdicts(run: &State, verdict: Verdict) -> usize {
+    run.done
         .iter()
-        .flat_map(|task| task.verdicts.iter().map(move |seen| (task, seen)))
-        .collect();
-    sorted.retain(|(_, seen)| which.contains(&seen.judgement.verdict));
-    sorted.sort_by_key(|(_, seen)| std::cmp::Reverse(seen.judgement.verdict));
-    let line = |(task, seen): (&Task, &Seen)| {
-        let words = match seen.judgement.verdict {
-            Verdict::Fail if task.forgiven() => (Tone::Doubt, "IGNORED"),
-            own => verdict(own),
-        };
-        judgement(words, &format!("{} / ", task.plan.name), seen)
-    };
-    sorted.into_iter().flat_map(line).collect()
+        .flat_map(task_verdicts)
+        .filter(|(_, check)| check.judgement.verdict == verdict)
+        .filter(|(task, _)| verdict != Verdict::Fail || !task.forgiven())
+        .count()
 }
 
-/// The columns of the table: a node's work and its member's moments, and the cluster's work under the same headers.
-const COLUMNS: [(&str, Cell); 7] = [
-    ("create", Cell::Of(Work::CreateNode, Work::CreateNodes)),
-    ("boot", Cell::Of(Work::Boot, Work::Boot)),
-    ("init", Cell::Of(Work::Init, Work::Init)),
-    ("join", Cell::Of(Work::Join, Work::Joins)),
-    ("ready", Cell::Of(Work::Ready, Work::Ready)),
-    (
-        "→started",
-        Cell::Between(Moment::Announced, Moment::Started),
-    ),
-    (
-        "→promoted",
-        Cell::Between(Moment::Started, Moment::Promoted),
-    ),
-];
-
-#[derive(Clone, Copy)]
-enum Cell {
-    /// Work on a node, and the same work on all nodes.
-    Of(Work, Work),
-    /// The time from one moment of its member to another.
-    Between(Moment, Moment),
-}
-
-/// Node × span. `→started` counts from the time when the member was added, `→promoted` from its start. Columns without a
-/// value are left out.
-fn table(run: &State, case: &Case) -> Vec<String> {
-    let grid = figures(run, case);
-    let columns = grid.first().map_or(0, Vec::len);
-    let widths: Vec<usize> = (0..columns)
-        .map(|at| {
-            grid.iter()
-                .map(|row| width(&row[at]))
-                .max()
-                .unwrap_or_default()
-        })
+/// Aligns the first column, which has names, to the left, and the times to the right.
+fn align_table(table: &[Vec<String>]) -> Vec<String> {
+    let column_count = table.first().map_or(0, Vec::len);
+    let widths: Vec<usize> = (0..column_count)
+        .map(|column| column_width(table, column))
         .collect();
-    // Names are left-aligned, times right-aligned.
-    let line = |row: Vec<String>| {
-        let cells = row
-            .iter()
-            .zip(&widths)
-            .skip(1)
-            .map(|(cell, width)| format!("  {cell:>width$}"));
-        fit(&row[0], widths[0]) + &cells.collect::<String>()
-    };
-    let mut lines: Vec<String> = grid.into_iter().map(line).collect();
-    if !lines.is_empty() {
-        lines.push(String::new());
+
+    let mut lines = Vec::new();
+    for row in table {
+        let mut cells = vec![fit_to_width(&row[0], widths[0])];
+        for (time, &width) in row.iter().zip(&widths).skip(1) {
+            cells.push(format!("{time:>width$}"));
+        }
+        lines.push(cells.join("  "));
     }
     lines
 }
 
-/// The same as cells, with the headers first; empty if nothing is known.
-pub(crate) fn figures(run: &State, case: &Case) -> Vec<Vec<String>> {
-    let mut rows: Vec<(String, [Option<Duration>; 7])> = Vec::new();
-    for (name, node) in run.cluster.sorted() {
-        let moments = run.cluster.moments(name);
-        let cells = COLUMNS.map(|(_, cell)| match cell {
-            Cell::Of(work, _) => node.took(work),
-            Cell::Between(from, to) => Some(moments?.get(&to)?.at.since(moments?.get(&from)?.at)),
-        });
-        rows.push((plain(case.short(name)), cells));
-    }
-    let whole = COLUMNS.map(|(_, cell)| match cell {
-        Cell::Of(_, work) => case.works.get(&work).copied(),
-        Cell::Between(..) => None,
-    });
-    rows.push(("all".to_owned(), whole));
-    rows.retain(|(_, cells)| cells.iter().any(Option::is_some));
-    if rows.is_empty() {
-        return Vec::new();
-    }
-    let used: Vec<usize> = (0..COLUMNS.len())
-        .filter(|&at| rows.iter().any(|(_, cells)| cells[at].is_some()))
-        .collect();
-    let mut grid = vec![
-        [
-            vec!["node".to_owned()],
-            used.iter().map(|&at| COLUMNS[at].0.to_owned()).collect(),
-        ]
-        .concat(),
-    ];
-    for (name, cells) in rows {
-        grid.push(
-            [
-                vec![name],
-                used.iter()
-                    .map(|&at| cells[at].map_or("-".into(), human))
-                    .collect(),
-            ]
-            .concat(),
-        );
-    }
-    grid
+fn column_width(table: &[Vec<String>], column: usize) -> usize {
+    table
+        .iter()
+        .map(|row| display_width(&row[column]))
+        .max()
+        .unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -401,8 +360,8 @@ mod tests {
     use super::*;
     use crate::state::fixture::{Script, run_of, stamp};
 
-    fn of(script: &Script) -> String {
-        text(
+    fn summary_of(script: &Script) -> String {
+        render_summary(
             &run_of(script),
             Some(&Ok("_artifacts/k3v9x2ab".into())),
             false,
@@ -411,8 +370,8 @@ mod tests {
 
     #[test]
     fn the_table_and_the_verdicts_are_shown_failures_first() {
-        insta::assert_snapshot!("summary_passing", of(&Script::passing()));
-        insta::assert_snapshot!("summary_failing", of(&Script::failing()));
+        insta::assert_snapshot!("summary_passing", summary_of(&Script::passing()));
+        insta::assert_snapshot!("summary_failing", summary_of(&Script::failing()));
     }
 
     #[test]
@@ -421,30 +380,34 @@ mod tests {
         run.cluster.silence.longest = Some((stamp(0), stamp(1_500)));
         run.cluster.api_silence.longest = Some((stamp(0), stamp(3_000)));
         assert!(
-            text(&run, None, false)
+            render_summary(&run, None, false)
                 .contains("\nwrites       longest gap 1.5s, through the API server 3.0s\n")
         );
     }
 
     #[test]
     fn invariants_have_a_line_or_two_and_broken_ones_their_samples() {
-        insta::assert_snapshot!("summary_broken", of(&Script::broken()));
+        insta::assert_snapshot!("summary_broken", summary_of(&Script::broken()));
     }
 
     #[test]
     fn of_several_cases_only_what_failed_has_lines() {
-        insta::assert_snapshot!("summary_matrix", of(&Script::matrix()));
+        insta::assert_snapshot!("summary_matrix", summary_of(&Script::matrix()));
     }
 
     #[test]
-    fn many_rounds_of_a_case_say_how_sure_they_make_one() {
-        insta::assert_snapshot!("summary_rounds", of(&Script::rounds()));
+    fn many_rounds_of_a_case_get_statistics() {
+        insta::assert_snapshot!("summary_rounds", summary_of(&Script::rounds()));
     }
 
     #[test]
-    fn what_was_left_and_what_is_hostile_is_told_in_plain_text() {
-        assert!(of(&Script::left()).contains("\nLEFT         network joinder: it has endpoints\n"));
-        let hostile = text(
+    fn leftovers_and_hostile_names_are_shown_as_plain_text() {
+        assert!(
+            summary_of(&Script::left())
+                .contains("\nLEFT         network joinder: it has endpoints\n")
+        );
+
+        let hostile = render_summary(
             &run_of(&Script::hostile()),
             Some(&Err("disk full".into())),
             false,
@@ -455,7 +418,7 @@ mod tests {
         );
         assert!(hostile.contains("artifacts    incomplete: disk full"));
         assert_eq!(
-            text(&State::default(), None, false),
+            render_summary(&State::default(), None, false),
             "",
             "a run that did not finish has no summary"
         );

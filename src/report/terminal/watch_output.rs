@@ -4,71 +4,75 @@ use std::future::pending;
 use std::io::{self, IsTerminal, Write};
 use std::os::fd::AsFd;
 
-use tokio::io::{Interest, Ready};
+use tokio::io::Interest;
 use tokio::net::unix::pipe::Sender;
 
-use super::live_frame::Size;
-use super::live_view::Live;
-use super::mode::{Around, View, harmless, harmless_json, mode};
-use super::watch_table::Board;
-use crate::text::style::painted;
+use super::cluster_snapshot::Board;
+use super::live_view::{LiveView, TerminalSize};
+use super::mode::{OutputMode, View, harmless, harmless_json};
+use super::watch_table::render_table;
+use crate::text::style::paint_lines;
 
-/// Without a terminal, the full width is used.
-const WIDE: Size = Size {
+/// Wide enough for all columns of the table.
+const BLOCK_SIZE: TerminalSize = TerminalSize {
     columns: 140,
     rows: 200,
 };
 
-/// Where the state is shown.
+// RENAME: WatchDisplay
 pub struct Screen {
-    way: Way,
-    colour: bool,
+    format: Format,
+    use_colour: bool,
 }
 
-enum Way {
-    Live(Live),
-    /// What the last block contained, to detect changes.
-    Blocks(Option<String>),
+enum Format {
+    Live(LiveView),
+    Blocks { last_printed: Option<Box<Board>> },
     Json,
 }
 
 impl Screen {
-    /// Detects the terminal; with `once` or `json`, nothing is updated in place.
+    /// With `json` or `once`, nothing is updated in place.
+    // RENAME: detect
     pub fn look(json: bool, once: bool) -> Self {
-        let mode = mode(&Around::look(), false);
-        let out = io::stdout().is_terminal();
-        let way = match mode.view {
-            _ if json => Way::Json,
-            View::Live if !once && out => Way::Live(Live::new()),
-            _ => Way::Blocks(None),
+        let mode = OutputMode::detect(false);
+        let is_stdout_terminal = io::stdout().is_terminal();
+
+        let format = if json {
+            Format::Json
+        } else if mode.view == View::Live && is_stdout_terminal && !once {
+            Format::Live(LiveView::new())
+        } else {
+            Format::Blocks { last_printed: None }
         };
         Self {
-            way,
-            colour: mode.colour && out,
+            format,
+            use_colour: mode.use_colour && is_stdout_terminal,
         }
     }
 
-    /// Shows the state if it has changed.
+    /// Shows the state; as a block only if it has changed.
     ///
     /// # Errors
     /// If standard output fails, for example because its reader is gone.
-    pub fn show(&mut self, board: &Board) -> io::Result<()> {
-        match &mut self.way {
-            Way::Live(live) => live.draw(painted(&board.lines(live.size()), self.colour)),
-            Way::Json => {
-                let line = serde_json::to_string(board).map_err(io::Error::from)?;
-                write(&format!("{}\n", harmless_json(&line)))?;
+    pub fn show(&mut self, snapshot: &Board) -> io::Result<()> {
+        match &mut self.format {
+            Format::Live(view) => {
+                let table = render_table(snapshot, view.size());
+                view.draw(paint_lines(&table, self.use_colour));
             }
-            Way::Blocks(last) => {
-                let essence = board.essence();
-                if last.as_ref() != Some(&essence) {
-                    let gap = if last.is_some() { "\n" } else { "" };
-                    write(&format!(
-                        "{gap}{}\n",
-                        harmless(&painted(&board.lines(WIDE), self.colour))
-                    ))?;
-                    *last = Some(essence);
-                }
+            Format::Json => {
+                let line = serde_json::to_string(snapshot)?;
+                write_stdout(&format!("{}\n", harmless_json(&line)))?;
+            }
+            Format::Blocks {
+                last_printed: Some(last),
+            } if last.has_same_status(snapshot) => {}
+            Format::Blocks { last_printed } => {
+                let separator = if last_printed.is_some() { "\n" } else { "" };
+                let table = paint_lines(&render_table(snapshot, BLOCK_SIZE), self.use_colour);
+                write_stdout(&format!("{separator}{}\n", harmless(&table)))?;
+                *last_printed = Some(Box::new(snapshot.clone()));
             }
         }
         Ok(())
@@ -76,34 +80,38 @@ impl Screen {
 
     /// Removes the changing lines.
     pub fn close(self) {
-        if let Way::Live(live) = self.way {
-            live.close();
+        if let Format::Live(view) = self.format {
+            view.close();
         }
     }
 }
 
 /// Ends when the reader of standard output is gone; never if that cannot be detected, as with a file.
+// RENAME: wait_for_closed_stdout
 pub async fn reader_gone() {
-    gone(io::stdout()).await;
+    wait_for_closed_pipe(io::stdout()).await;
 }
 
-async fn gone(out: impl AsFd) {
+async fn wait_for_closed_pipe(writer: impl AsFd) {
     // only used to detect that; output is written elsewhere, and may block
-    if let Ok(out) = out
+    let pipe = writer
         .as_fd()
         .try_clone_to_owned()
-        .and_then(Sender::from_owned_fd_unchecked)
-        && out.ready(Interest::ERROR).await.is_ok_and(Ready::is_error)
+        .and_then(Sender::from_owned_fd_unchecked);
+
+    if let Ok(pipe) = pipe
+        && let Ok(readiness) = pipe.ready(Interest::ERROR).await
+        && readiness.is_error()
     {
         return;
     }
     pending::<()>().await;
 }
 
-fn write(text: &str) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes())?;
-    out.flush()
+fn write_stdout(text: &str) -> io::Result<()> {
+    let mut stdout = io::stdout().lock();
+    stdout.write_all(text.as_bytes())?;
+    stdout.flush()
 }
 
 #[cfg(test)]
@@ -113,13 +121,13 @@ mod tests {
     #[tokio::test]
     async fn a_reader_that_goes_is_noticed_though_nothing_is_written() {
         let (reader, writer) = io::pipe().expect("a pipe");
-        let mut waits = Box::pin(gone(writer));
+        let mut wait = Box::pin(wait_for_closed_pipe(writer));
         tokio::select! {
             biased;
-            () = &mut waits => panic!("somebody reads"),
+            () = &mut wait => panic!("somebody reads"),
             () = tokio::task::yield_now() => {}
         }
         drop(reader);
-        waits.await;
+        wait.await;
     }
 }

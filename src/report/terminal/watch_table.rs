@@ -1,387 +1,339 @@
-//! The state of a running cluster at one moment, shown as lines that fit the terminal, or as JSON. Pure.
+//! A snapshot of a running cluster as lines that fit the terminal. Pure.
 
-use std::collections::BTreeMap;
+use std::time::Duration;
 
-use jiff::Timestamp;
-use serde::Serialize;
+use super::cluster_snapshot::{Board, Member, Row, Use};
+use super::live_view::TerminalSize;
+use crate::sys::clock::human;
+use crate::text::style::{
+    StyledLine, Tone, display_width, fit_to_width, one_line, surround_nonempty, truncate_to_width,
+};
 
-use super::live_frame::Size;
-use crate::text::style::{Tone, cut, fit, one_line, unless_empty, width};
+const MIN_NAME_WIDTH: usize = "NODE".len();
+const MAX_NAME_WIDTH: usize = 30;
+const STATE_WIDTH: usize = 20;
+const LAG_WIDTH: usize = 7;
+const SYNC_WIDTH: usize = 6;
+const STORE_WIDTH: usize = 9;
+/// Enough for ` 0.05 1234MiB`.
+const USAGE_WIDTH: usize = 13;
+/// The indentation and the columns about the member, each with the space before it.
+const FIXED_WIDTH: usize =
+    2 + (1 + STATE_WIDTH) + (1 + LAG_WIDTH) + (1 + SYNC_WIDTH) + (1 + STORE_WIDTH);
 
-/// The state of a cluster. The fields are described in `docs/reference/watch.md`.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Board {
-    /// Time in UTC.
-    pub at: Timestamp,
-    /// The cluster's name.
-    pub cluster: String,
-    /// Kubernetes version; empty until a node has reported it.
-    pub kubernetes: String,
-    /// Number of voters in the newest member list.
-    pub voters: usize,
-    /// Number of learners in it.
-    pub learners: usize,
-    /// The node whose member is the leader, according to the member with the highest term.
-    pub leader: Option<String>,
-    /// The highest term of all members.
-    pub term: Option<u64>,
-    /// The learner that holds the learner slot.
-    pub slot: Option<Slot>,
-    /// Alarms and errors that members report.
-    pub alarms: Vec<String>,
-    /// Cluster IDs, if members report more than one.
-    pub clusters: Vec<String>,
-    /// The nodes, control planes first.
-    pub nodes: Vec<Row>,
-    /// Members in the list that belong to no node.
-    pub strangers: Vec<Member>,
+/// Rows of the terminal that stay free for the lines above and below the nodes.
+const RESERVED_ROWS: usize = 8;
+const MAX_NODE_ERRORS: usize = 4;
+const NO_VALUE: &str = "-";
+
+struct Component {
+    name: &'static str,
+    title: &'static str,
 }
 
-/// The member that holds the learner slot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Slot {
-    /// Its name, or its ID if it has no name yet.
-    pub holder: String,
-    /// Has it started?
-    pub started: bool,
-    /// How long it has been a learner, as far as observed.
-    pub seen_ms: u64,
-}
-
-/// One node.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Row {
-    /// Its name.
-    pub node: String,
-    /// `control-plane` or `worker`.
-    pub role: String,
-    /// `running`, `not answering`, or the container's state.
-    pub state: String,
-    /// Why it does not answer, or why its member does not.
-    pub why: Option<String>,
-    /// Its etcd member, if known.
-    pub member: Option<Member>,
-    /// Resource use of its components, by name.
-    pub used: BTreeMap<String, Use>,
-}
-
-/// An etcd member.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "each is a fact that a reader asks for by name"
-)]
-pub struct Member {
-    /// Its ID in hexadecimal.
-    pub id: String,
-    /// Its name; empty until it has started.
-    pub name: String,
-    /// Is it a learner?
-    pub learner: bool,
-    /// Has it started and published its name?
-    pub started: bool,
-    /// Is it the leader?
-    pub leads: bool,
-    /// Does it answer?
-    pub answers: bool,
-    /// Its raft index.
-    pub index: Option<u64>,
-    /// Number of entries behind the leader.
-    pub lag: Option<u64>,
-    /// Its index as a percentage of the leader's.
-    pub in_sync: Option<f64>,
-    /// Size of its database in bytes.
-    pub db_size: Option<u64>,
-    /// etcd's version.
-    pub version: String,
-}
-
-/// Resource use of a component.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Use {
-    /// CPU time per second of wall time: 1 is one core.
-    pub cores: Option<f64>,
-    /// Bytes of resident anonymous memory; 0 if the kernel does not report it.
-    pub rss: u64,
-    /// Bytes of memory without idle page cache; 0 if the kernel does not report it.
-    pub working_set: u64,
-}
-
-/// Width of one component's use: `0.05 123MiB`.
-const USE: usize = 13;
-/// Components, in the order of their columns.
-const COMPONENTS: [(&str, &str); 4] = [
-    ("etcd", "ETCD"),
-    ("kube-apiserver", "API SERVER"),
-    ("kubelet", "KUBELET"),
-    ("node", "WHOLE NODE"),
+/// In the order of their columns.
+const COMPONENTS: &[Component] = &[
+    Component {
+        name: "etcd",
+        title: "ETCD",
+    },
+    Component {
+        name: "kube-apiserver",
+        title: "API SERVER",
+    },
+    Component {
+        name: "kubelet",
+        title: "KUBELET",
+    },
+    Component {
+        name: "node",
+        title: "WHOLE NODE",
+    },
 ];
 
-impl Board {
-    /// What counts as a change for a reader: indexes, sizes, times and resource use do not.
-    pub(crate) fn essence(&self) -> String {
-        let member = |m: &Member| {
-            format!(
-                "{} {} {} {} {} {}",
-                m.id, m.name, m.learner, m.started, m.leads, m.answers
-            )
-        };
-        let rows = self.nodes.iter().map(|row| {
-            format!(
-                "{} {} {}",
-                row.node,
-                row.state,
-                row.member.as_ref().map(member).unwrap_or_default()
-            )
-        });
-        let strangers = self.strangers.iter().map(member);
-        let head = format!(
-            "{:?} {:?} {:?} {:?}",
-            self.leader, self.term, self.alarms, self.clusters
-        );
-        std::iter::once(head)
-            .chain(rows)
-            .chain(strangers)
-            .collect::<Vec<_>>()
-            .join("\n")
-    }
+pub(super) fn render_table(snapshot: &Board, size: TerminalSize) -> Vec<StyledLine> {
+    let mut lines = vec![StyledLine::plain(describe_cluster(snapshot))];
+    lines.extend(node_lines(snapshot, size));
+    lines.extend(snapshot.strangers.iter().map(member_without_node_line));
 
-    /// Lines that fit the terminal's width and height.
-    pub(crate) fn lines(&self, size: Size) -> Vec<(Tone, String)> {
-        let mut all = vec![(Tone::Plain, self.head())];
-        let names: Vec<String> = self.nodes.iter().map(|row| self.short(&row.node)).collect();
-        let name = names
-            .iter()
-            .map(|name| width(name))
-            .max()
-            .unwrap_or(4)
-            .clamp(4, 30);
-        let components = components(size.columns, name);
-        all.push((Tone::Faint, titles(name, &components)));
-        let room = size.rows.saturating_sub(8 + self.strangers.len()).max(1);
-        for (row, short) in self.nodes.iter().zip(&names).take(room) {
-            all.push(row.line(short, name, &components));
-        }
-        if self.nodes.len() > room {
-            all.push((
-                Tone::Faint,
-                format!("  … and {} more nodes", self.nodes.len() - room),
-            ));
-        }
-        all.extend(self.strangers.iter().map(|member| {
-            (
-                Tone::Doubt,
-                format!(
-                    "  {} belongs to no node: {}",
-                    member.label(),
-                    member.words()
-                ),
-            )
-        }));
-        all.extend(self.tail());
-        let columns = size.columns.saturating_sub(1);
-        all.into_iter()
-            .map(|(tone, line)| (tone, cut(&one_line(&line), columns).trim_end().to_owned()))
-            .collect()
+    lines.push(learner_slot_line(snapshot));
+    lines.push(alarms_line(snapshot));
+    if snapshot.clusters.len() > 1 {
+        lines.push(StyledLine::bad(format!(
+            "members belong to {} different clusters: {}",
+            snapshot.clusters.len(),
+            snapshot.clusters.join(", ")
+        )));
     }
+    lines.extend(node_error_lines(snapshot));
 
-    fn head(&self) -> String {
-        let count = |n: usize, one: &str| {
-            if n == 1 {
-                format!("1 {one}")
-            } else {
-                format!("{n} {one}s")
-            }
-        };
-        let leader = match (&self.leader, self.term) {
-            (Some(leader), Some(term)) => {
-                format!("{} is leader in term {term}", self.short(leader))
-            }
-            (None, Some(term)) => format!("no leader in term {term}"),
-            (_, None) => "no etcd member answers".to_owned(),
-        };
-        let kubernetes = unless_empty(" · Kubernetes ", &self.kubernetes, "");
-        let members = format!(
-            "{}, {}",
-            count(self.voters, "voter"),
-            count(self.learners, "learner")
-        );
-        format!(
-            "{}{kubernetes} · {members} · {leader} · {}",
-            self.cluster,
-            self.at.strftime("%H:%M:%S")
-        )
+    for line in &mut lines {
+        let text = truncate_to_width(&one_line(&line.text), size.usable_columns());
+        text.trim_end().clone_into(&mut line.text);
     }
-
-    fn tail(&self) -> Vec<(Tone, String)> {
-        let any_answers = self.term.is_some();
-        let slot = match &self.slot {
-            None if any_answers => (Tone::Faint, "learner slot: free".to_owned()),
-            None => (Tone::Doubt, "learner slot: unknown".to_owned()),
-            Some(slot) => {
-                let started = if slot.started { "" } else { ", not started" };
-                let seen = crate::sys::clock::human(std::time::Duration::from_millis(slot.seen_ms));
-                (
-                    Tone::Doubt,
-                    format!(
-                        "learner slot: held by {}{started}, for {seen}",
-                        self.short(&slot.holder)
-                    ),
-                )
-            }
-        };
-        let alarms = match self.alarms.first() {
-            None if any_answers => (Tone::Faint, "alarms: none".to_owned()),
-            None => (Tone::Doubt, "alarms: unknown".to_owned()),
-            Some(_) => (Tone::Bad, format!("alarms: {}", self.alarms.join("; "))),
-        };
-        let mut tail = vec![slot, alarms];
-        if self.clusters.len() > 1 {
-            tail.push((
-                Tone::Bad,
-                format!(
-                    "members belong to {} different clusters: {}",
-                    self.clusters.len(),
-                    self.clusters.join(", ")
-                ),
-            ));
-        }
-        let why = |row: &Row| {
-            row.why
-                .as_ref()
-                .map(|why| (Tone::Doubt, format!("{}: {why}", self.short(&row.node))))
-        };
-        // A node without a member yet is fine.
-        tail.extend(
-            self.nodes
-                .iter()
-                .filter(|row| row.state != "running" || row.member.is_some())
-                .filter_map(why)
-                .take(4),
-        );
-        tail
-    }
-
-    /// A node's name without the prefix that all have in common.
-    fn short(&self, name: &str) -> String {
-        name.strip_prefix(&format!("{}-", self.cluster))
-            .unwrap_or(name)
-            .to_owned()
-    }
+    lines
 }
 
-/// Width of the columns after the name: two spaces, member, lag, in sync, database.
-const MEMBERS: usize = 2 + 1 + 20 + 1 + 7 + 1 + 6 + 1 + 9;
+fn describe_cluster(snapshot: &Board) -> String {
+    let kubernetes = surround_nonempty(" · Kubernetes ", &snapshot.kubernetes, "");
+    let voters = pluralize(snapshot.voters, "voter");
+    let learners = pluralize(snapshot.learners, "learner");
+    let leader = match (&snapshot.leader, snapshot.term) {
+        (Some(leader), Some(term)) => {
+            format!("{} is leader in term {term}", snapshot.short_name(leader))
+        }
+        (None, Some(term)) => format!("no leader in term {term}"),
+        (_, None) => "no etcd member answers".to_owned(),
+    };
+    let time = snapshot.at.strftime("%H:%M:%S");
 
-/// The components that fit the width.
-fn components(columns: usize, name: usize) -> Vec<(&'static str, &'static str)> {
-    let room = columns.saturating_sub(name + MEMBERS + 1) / (USE + 1);
-    COMPONENTS.into_iter().take(room).collect()
-}
-
-fn titles(name: usize, components: &[(&str, &str)]) -> String {
-    let uses = components.iter().fold(String::new(), |all, (_, title)| {
-        all + " " + &fit(title, USE)
-    });
     format!(
-        "  {} {} {:>7} {:>6} {:>9}{uses}",
-        fit("NODE", name),
-        fit("MEMBER", 20),
-        "LAG",
-        "SYNC",
-        "STORE"
+        "{}{kubernetes} · {voters}, {learners} · {leader} · {time}",
+        snapshot.cluster
     )
 }
 
-impl Row {
-    fn line(&self, short: &str, name: usize, components: &[(&str, &str)]) -> (Tone, String) {
-        let (tone, state) = match &self.member {
-            _ if self.state != "running" => (Tone::Bad, self.state.clone()),
-            Some(member) if !member.answers => (Tone::Bad, member.words()),
-            Some(member) if member.learner => (Tone::Doubt, member.words()),
-            Some(member) => (Tone::Plain, member.words()),
-            None => (Tone::Faint, "-".to_owned()),
-        };
-        let of = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
-        let member = self.member.as_ref();
-        let lag = of(member.and_then(|m| m.lag).map(|lag| lag.to_string()));
-        let sync = of(member
-            .and_then(|m| m.in_sync)
-            .map(|percent| format!("{:.0} %", percent.floor())));
-        let store = of(member.and_then(|m| m.db_size).map(size));
-        let words = |component: &str| {
-            self.used
-                .get(component)
-                .map_or_else(|| "-".to_owned(), use_words)
-        };
-        let uses = components
-            .iter()
-            .fold(String::new(), |all, (component, _)| {
-                all + " " + &fit(&words(component), USE)
-            });
-        (
-            tone,
-            format!(
-                "  {} {} {lag:>7} {sync:>6} {store:>9}{uses}",
-                fit(short, name),
-                fit(&state, 20)
-            ),
-        )
+fn pluralize(count: usize, noun: &str) -> String {
+    if count == 1 {
+        format!("1 {noun}")
+    } else {
+        format!("{count} {noun}s")
     }
 }
 
-impl Member {
-    /// Its name, or its ID if it has no name yet.
-    fn label(&self) -> &str {
-        if self.name.is_empty() {
-            &self.id
-        } else {
-            &self.name
+/// The titles of the columns, and as many nodes as fit.
+fn node_lines(snapshot: &Board, size: TerminalSize) -> Vec<StyledLine> {
+    let layout = Layout::fitting(snapshot, size);
+    let max_nodes = size
+        .rows
+        .saturating_sub(RESERVED_ROWS + snapshot.strangers.len())
+        .max(1);
+
+    let mut lines = vec![layout.titles_line()];
+    for node in snapshot.nodes.iter().take(max_nodes) {
+        lines.push(layout.node_line(snapshot.short_name(&node.node), node));
+    }
+
+    let hidden = snapshot.nodes.len().saturating_sub(max_nodes);
+    if hidden > 0 {
+        lines.push(StyledLine::faint(format!("  … and {hidden} more nodes")));
+    }
+    lines
+}
+
+struct Layout {
+    name_width: usize,
+    components: &'static [Component],
+}
+
+/// The texts of one line of the table.
+struct Cells<'a> {
+    name: &'a str,
+    state: &'a str,
+    lag: &'a str,
+    sync: &'a str,
+    store: &'a str,
+    usage: Vec<String>,
+}
+
+impl Layout {
+    fn fitting(snapshot: &Board, size: TerminalSize) -> Self {
+        let longest_name = snapshot
+            .nodes
+            .iter()
+            .map(|node| display_width(snapshot.short_name(&node.node)))
+            .max()
+            .unwrap_or_default();
+        let name_width = longest_name.clamp(MIN_NAME_WIDTH, MAX_NAME_WIDTH);
+
+        let available = size
+            .usable_columns()
+            .saturating_sub(name_width + FIXED_WIDTH);
+        let component_count = (available / (1 + USAGE_WIDTH)).min(COMPONENTS.len());
+        Self {
+            name_width,
+            components: &COMPONENTS[..component_count],
         }
     }
 
-    fn words(&self) -> String {
-        let kind = if self.learner { "learner" } else { "voter" };
-        let more = match () {
-            () if self.leads => ", leads",
-            () if !self.started => ", not started",
-            () if !self.answers => ", silent",
-            () => "",
+    fn titles_line(&self) -> StyledLine {
+        let usage = self
+            .components
+            .iter()
+            .map(|component| component.title.to_owned())
+            .collect();
+        let titles = Cells {
+            name: "NODE",
+            state: "MEMBER",
+            lag: "LAG",
+            sync: "SYNC",
+            store: "STORE",
+            usage,
         };
-        format!("{kind}{more}")
+        StyledLine::faint(self.align(&titles))
+    }
+
+    fn node_line(&self, name: &str, node: &Row) -> StyledLine {
+        let state = node_state(node);
+        let member = node.member.as_ref();
+        let lag = member.and_then(|member| member.lag);
+        let in_sync = member.and_then(|member| member.in_sync);
+        let db_size = member.and_then(|member| member.db_size);
+        let usage = self
+            .components
+            .iter()
+            .map(|component| format_optional(node.used.get(component.name), format_usage))
+            .collect();
+
+        let cells = Cells {
+            name,
+            state: &state.text,
+            lag: &format_optional(lag, |entries| entries.to_string()),
+            sync: &format_optional(in_sync, |percent| format!("{:.0} %", percent.floor())),
+            store: &format_optional(db_size, format_bytes),
+            usage,
+        };
+        StyledLine::new(state.tone, self.align(&cells))
+    }
+
+    fn align(&self, cells: &Cells<'_>) -> String {
+        let mut line = format!(
+            "  {} {} {:>LAG_WIDTH$} {:>SYNC_WIDTH$} {:>STORE_WIDTH$}",
+            fit_to_width(cells.name, self.name_width),
+            fit_to_width(cells.state, STATE_WIDTH),
+            cells.lag,
+            cells.sync,
+            cells.store
+        );
+        for usage in &cells.usage {
+            line.push(' ');
+            line += &fit_to_width(usage, USAGE_WIDTH);
+        }
+        line
     }
 }
 
-fn use_words(used: &Use) -> String {
-    let cores = used
-        .cores
-        .map_or_else(|| "-".to_owned(), |cores| format!("{cores:.2}"));
-    let memory = if used.working_set > 0 {
-        used.working_set
-    } else {
-        used.rss
+/// The state of the node's member, or of the node itself if it does not run.
+fn node_state(node: &Row) -> StyledLine {
+    if !node.is_running() {
+        return StyledLine::bad(&node.state);
+    }
+    let Some(member) = &node.member else {
+        return StyledLine::faint(NO_VALUE);
     };
-    format!("{cores:>5} {}", size(memory))
+
+    let tone = if !member.answers {
+        Tone::Bad
+    } else if member.learner {
+        Tone::Warning
+    } else {
+        Tone::Plain
+    };
+    StyledLine::new(tone, describe_member(member))
+}
+
+fn describe_member(member: &Member) -> String {
+    let role = if member.learner { "learner" } else { "voter" };
+    if member.leads {
+        format!("{role}, leads")
+    } else if !member.started {
+        format!("{role}, not started")
+    } else if !member.answers {
+        format!("{role}, silent")
+    } else {
+        role.to_owned()
+    }
+}
+
+fn member_without_node_line(member: &Member) -> StyledLine {
+    StyledLine::warning(format!(
+        "  {} belongs to no node: {}",
+        member.name_or_id(),
+        describe_member(member)
+    ))
+}
+
+fn learner_slot_line(snapshot: &Board) -> StyledLine {
+    match &snapshot.slot {
+        Some(slot) => {
+            let holder = snapshot.short_name(&slot.holder);
+            let not_started = if slot.started { "" } else { ", not started" };
+            let duration = human(Duration::from_millis(slot.seen_ms));
+            StyledLine::warning(format!(
+                "learner slot: held by {holder}{not_started}, for {duration}"
+            ))
+        }
+        None if snapshot.has_answering_member() => StyledLine::faint("learner slot: free"),
+        None => StyledLine::warning("learner slot: unknown"),
+    }
+}
+
+fn alarms_line(snapshot: &Board) -> StyledLine {
+    if !snapshot.alarms.is_empty() {
+        StyledLine::bad(format!("alarms: {}", snapshot.alarms.join("; ")))
+    } else if snapshot.has_answering_member() {
+        StyledLine::faint("alarms: none")
+    } else {
+        StyledLine::warning("alarms: unknown")
+    }
+}
+
+fn node_error_lines(snapshot: &Board) -> Vec<StyledLine> {
+    let mut lines = Vec::new();
+    for node in &snapshot.nodes {
+        // On a node that has no member yet, etcd is not expected to answer.
+        if node.is_running() && node.member.is_none() {
+            continue;
+        }
+        if let Some(error) = &node.why {
+            lines.push(StyledLine::warning(format!(
+                "{}: {error}",
+                snapshot.short_name(&node.node)
+            )));
+        }
+    }
+    lines.truncate(MAX_NODE_ERRORS);
+    lines
+}
+
+fn format_optional<T>(value: Option<T>, format: impl FnOnce(T) -> String) -> String {
+    value.map_or_else(|| NO_VALUE.to_owned(), format)
+}
+
+fn format_usage(usage: &Use) -> String {
+    let cores = format_optional(usage.cores, |cores| format!("{cores:.2}"));
+    let memory = if usage.working_set > 0 {
+        usage.working_set
+    } else {
+        usage.rss
+    };
+    format!("{cores:>5} {}", format_bytes(memory))
 }
 
 /// In the largest unit that fits.
-fn size(bytes: u64) -> String {
+fn format_bytes(bytes: u64) -> String {
+    const KIB: u64 = 1 << 10;
+    const MIB: u64 = 1 << 20;
+    const GIB: u64 = 1 << 30;
+
     match bytes {
-        0 => "-".to_owned(),
-        1..1_024 => format!("{bytes}B"),
-        1_024..1_048_576 => format!("{}KiB", bytes >> 10),
-        1_048_576..1_073_741_824 => format!("{}MiB", bytes >> 20),
-        _ => format!(
-            "{}.{}GiB",
-            bytes >> 30,
-            ((bytes >> 20) % 1_024) * 10 / 1_024
-        ),
+        0 => NO_VALUE.to_owned(),
+        1..KIB => format!("{bytes}B"),
+        KIB..MIB => format!("{}KiB", bytes / KIB),
+        MIB..GIB => format!("{}MiB", bytes / MIB),
+        _ => {
+            let tenths = bytes % GIB / MIB * 10 / 1_024;
+            format!("{}.{tenths}GiB", bytes / GIB)
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
+    use crate::report::terminal::cluster_snapshot::Slot;
 
     fn member(id: &str, name: &str, learner: bool, index: u64) -> Member {
         Member {
@@ -399,110 +351,133 @@ mod tests {
         }
     }
 
-    fn row(n: usize, member: Option<Member>) -> Row {
-        let used = |cores, mib: u64| Use {
+    fn node_name(number: usize) -> String {
+        format!("demo-control-plane-{number}")
+    }
+
+    fn usage(cores: Option<f64>, mib: u64) -> Use {
+        Use {
             cores,
             rss: mib << 19,
             working_set: mib << 20,
-        };
-        let used = [
-            ("etcd", used(Some(0.031), 60)),
-            ("kube-apiserver", used(Some(0.12), 400)),
-            ("kubelet", used(None, 50)),
-            ("node", used(Some(0.4), 1_500)),
-        ];
+        }
+    }
+
+    fn node(number: usize, member: Option<Member>) -> Row {
         Row {
-            node: format!("demo-control-plane-{n}"),
+            node: node_name(number),
             role: "control-plane".into(),
             state: "running".into(),
             why: None,
             member,
-            used: used
-                .into_iter()
-                .map(|(name, used)| (name.to_owned(), used))
-                .collect(),
+            used: [
+                ("etcd".into(), usage(Some(0.031), 60)),
+                ("kube-apiserver".into(), usage(Some(0.12), 400)),
+                ("kubelet".into(), usage(None, 50)),
+                ("node".into(), usage(Some(0.4), 1_500)),
+            ]
+            .into(),
         }
     }
 
-    fn board() -> Board {
-        let name = |n: usize| format!("demo-control-plane-{n}");
-        let mut third = row(
-            3,
-            Some(Member {
-                answers: false,
-                index: None,
-                lag: None,
-                in_sync: None,
-                db_size: None,
-                ..member("a3", &name(3), false, 0)
-            }),
-        );
-        third.why = Some("127.0.0.1:2379: Connection refused".into());
-        let mut gone = row(5, None);
-        (gone.state, gone.why) = (
-            "not answering".into(),
-            Some("lost the agent in demo-control-plane-5".into()),
-        );
-        gone.used.clear();
-        let mut worker = row(1, None);
-        (worker.node, worker.role) = ("demo-worker-1".into(), "worker".into());
+    fn nodes_in_every_state() -> Vec<Row> {
+        let silent_member = Member {
+            answers: false,
+            index: None,
+            lag: None,
+            in_sync: None,
+            db_size: None,
+            ..member("a3", &node_name(3), false, 0)
+        };
+        let etcd_down = Row {
+            why: Some("127.0.0.1:2379: Connection refused".into()),
+            ..node(3, Some(silent_member))
+        };
+        let agent_lost = Row {
+            state: "not answering".into(),
+            why: Some("lost the agent in demo-control-plane-5".into()),
+            used: [].into(),
+            ..node(5, None)
+        };
+        let worker = Row {
+            node: "demo-worker-1".into(),
+            role: "worker".into(),
+            ..node(1, None)
+        };
+
+        vec![
+            node(1, Some(member("a1", &node_name(1), false, 1_000))),
+            node(2, Some(member("a2", &node_name(2), false, 998))),
+            etcd_down,
+            node(4, Some(member("a4", &node_name(4), true, 899))),
+            agent_lost,
+            worker,
+        ]
+    }
+
+    fn example_snapshot() -> Board {
         Board {
             at: "2026-12-01T15:03:21Z".parse().expect("a time"),
             cluster: "demo".into(),
             kubernetes: "v1.36.3".into(),
             voters: 3,
             learners: 1,
-            leader: Some(name(1)),
+            leader: Some(node_name(1)),
             term: Some(2),
             slot: Some(Slot {
-                holder: name(4),
+                holder: node_name(4),
                 started: true,
                 seen_ms: 12_300,
             }),
             alarms: vec![],
             clusters: vec!["c1".into()],
-            nodes: vec![
-                row(1, Some(member("a1", &name(1), false, 1_000))),
-                row(2, Some(member("a2", &name(2), false, 998))),
-                third,
-                row(4, Some(member("a4", &name(4), true, 899))),
-                gone,
-                worker,
-            ],
+            nodes: nodes_in_every_state(),
             strangers: vec![],
         }
     }
 
-    fn drawn(board: &Board, columns: usize, rows: usize) -> String {
-        let lines = board.lines(Size { columns, rows });
+    fn table_text(snapshot: &Board, columns: usize, rows: usize) -> String {
+        let lines = render_table(snapshot, TerminalSize { columns, rows });
         assert!(
-            lines.iter().all(|(_, line)| width(line) < columns.max(1)),
+            lines
+                .iter()
+                .all(|line| display_width(&line.text) < columns.max(1)),
             "{lines:#?}"
         );
-        lines.into_iter().map(|(_, line)| line + "\n").collect()
+        lines.into_iter().map(|line| line.text + "\n").collect()
     }
 
     #[test]
-    fn a_board_fits_any_width() {
+    fn the_table_fits_any_width() {
         for columns in [60, 100, 140] {
-            insta::assert_snapshot!(format!("board_{columns}"), drawn(&board(), columns, 40));
+            insta::assert_snapshot!(
+                format!("board_{columns}"),
+                table_text(&example_snapshot(), columns, 40)
+            );
         }
     }
 
     #[test]
-    fn trouble_is_told_and_hostile_names_command_nothing() {
-        let mut board = board();
-        board.alarms = vec!["memberID:1 alarm:NOSPACE".into()];
-        board.clusters = vec!["c1".into(), "c2".into()];
-        (board.leader, board.slot) = (None, None);
-        board.strangers = vec![Member {
+    fn problems_are_shown_and_hostile_names_command_nothing() {
+        let hostile_member = Member {
             started: false,
             answers: false,
             ..member("dead", "\x1b[2J", true, 0)
-        }];
-        insta::assert_snapshot!("board_trouble", drawn(&board, 100, 40));
-        (board.term, board.nodes, board.alarms) = (None, vec![], vec![]);
-        let text = drawn(&board, 100, 40);
+        };
+        let mut snapshot = Board {
+            alarms: vec!["memberID:1 alarm:NOSPACE".into()],
+            clusters: vec!["c1".into(), "c2".into()],
+            leader: None,
+            slot: None,
+            strangers: vec![hostile_member],
+            ..example_snapshot()
+        };
+        insta::assert_snapshot!("board_problems", table_text(&snapshot, 100, 40));
+
+        snapshot.term = None;
+        snapshot.nodes.clear();
+        snapshot.alarms.clear();
+        let text = table_text(&snapshot, 100, 40);
         assert!(
             text.contains("learner slot: unknown") && text.contains("alarms: unknown"),
             "{text}"
@@ -511,71 +486,82 @@ mod tests {
             text.contains("no etcd member answers") && !text.contains('\x1b'),
             "{text}"
         );
-        drawn(&board, 1, 1);
+
+        table_text(&snapshot, 1, 1);
     }
 
     #[test]
     fn many_nodes_leave_room_for_the_rest() {
-        let mut board = board();
-        board.nodes = (1..=50).map(|n| row(n, None)).collect();
-        let text = drawn(&board, 80, 20);
+        let mut snapshot = example_snapshot();
+        snapshot.nodes = (1..=50).map(|number| node(number, None)).collect();
+
+        let text = table_text(&snapshot, 80, 20);
+
         assert!(
             text.contains("… and 38 more nodes") && text.lines().count() < 20,
             "{text}"
         );
     }
 
+    fn is_change(edit: fn(&mut Board)) -> bool {
+        let mut edited = example_snapshot();
+        edit(&mut edited);
+        !edited.has_same_status(&example_snapshot())
+    }
+
+    fn member_mut(snapshot: &mut Board, index: usize) -> &mut Member {
+        snapshot.nodes[index].member.as_mut().expect("a member")
+    }
+
     #[test]
-    fn indexes_and_use_are_no_change_and_all_else_is() {
-        let same = |change: fn(&mut Board)| {
-            let mut other = board();
-            change(&mut other);
-            other.essence() == board().essence()
-        };
-        assert!(same(|b| b.nodes[1].used.clear()));
-        assert!(same(
-            |b| b.nodes[1].member.as_mut().expect("one").index = Some(7)
+    fn indexes_and_usage_are_no_change_and_all_else_is() {
+        assert!(!is_change(|snapshot| snapshot.nodes[1].used.clear()));
+        assert!(!is_change(
+            |snapshot| member_mut(snapshot, 1).index = Some(7)
         ));
-        assert!(!same(|b| b.nodes[3]
-            .member
-            .as_mut()
-            .expect("one")
-            .learner = false));
-        assert!(!same(|b| b.nodes[0].state = "exited".into()));
-        assert!(!same(|b| b.term = Some(3)));
-        assert!(!same(|b| b.alarms.push("x".into())));
-        assert!(!same(|b| b.nodes.truncate(5)));
+
+        assert!(is_change(|snapshot| member_mut(snapshot, 3).learner = false));
+        assert!(is_change(
+            |snapshot| snapshot.nodes[0].state = "exited".into()
+        ));
+        assert!(is_change(|snapshot| snapshot.term = Some(3)));
+        assert!(is_change(|snapshot| snapshot.alarms.push("x".into())));
+        assert!(is_change(|snapshot| snapshot.nodes.truncate(5)));
+    }
+
+    fn collect_keys(json: &Value, keys: &mut Vec<String>) {
+        match json {
+            Value::Object(object) => {
+                for (key, value) in object {
+                    keys.push(key.clone());
+                    collect_keys(value, keys);
+                }
+            }
+            Value::Array(items) => {
+                for item in items {
+                    collect_keys(item, keys);
+                }
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+        }
     }
 
     #[test]
     fn every_field_is_described() {
-        let page = std::fs::read_to_string(concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/docs/reference/watch.md"
-        ))
-        .expect("there");
-        let mut board = board();
-        board.strangers = vec![member("dead", "", true, 0)];
-        let json = serde_json::to_value(&board).expect("JSON");
-        let mut open = vec![json];
-        while let Some(value) = open.pop() {
-            match value {
-                serde_json::Value::Object(all) => {
-                    for (key, value) in all {
-                        let component = COMPONENTS.iter().any(|(name, _)| *name == key);
-                        assert!(
-                            component || page.contains(&format!("`{key}`")),
-                            "docs/reference/watch.md says nothing of {key}"
-                        );
-                        open.push(value);
-                    }
-                }
-                serde_json::Value::Array(all) => open.extend(all),
-                serde_json::Value::Null
-                | serde_json::Value::Bool(_)
-                | serde_json::Value::Number(_)
-                | serde_json::Value::String(_) => {}
-            }
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/watch.md");
+        let page = std::fs::read_to_string(path).expect("there");
+        let mut snapshot = example_snapshot();
+        snapshot.strangers = vec![member("dead", "", true, 0)];
+
+        let mut keys = Vec::new();
+        collect_keys(&serde_json::to_value(&snapshot).expect("JSON"), &mut keys);
+
+        for key in keys {
+            let is_component = COMPONENTS.iter().any(|component| component.name == key);
+            assert!(
+                is_component || page.contains(&format!("`{key}`")),
+                "docs/reference/watch.md says nothing of {key}"
+            );
         }
     }
 }

@@ -1,0 +1,76 @@
+//! Decodes a file of version 1 together with the files that it imports.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use super::decode::{KinderFile, KinderTask, decode_file};
+use super::merge::resolve_merge_keys;
+use super::traps::changed_value_warnings;
+use crate::workflow::expand::Raw;
+use crate::workflow::file::{Dialect, Node, Problem, Sources};
+
+/// The file, with each task that imports replaced by the imported tasks.
+pub(super) fn decode_with_imports(
+    root: Node,
+    path: &Path,
+    sources: &mut Sources,
+    problems: &mut Vec<Problem>,
+) -> KinderFile {
+    let mut importer = Importer {
+        sources,
+        problems,
+        open_files: Vec::new(),
+    };
+    importer.decode(root, path)
+}
+
+struct Importer<'a> {
+    sources: &'a mut Sources,
+    problems: &'a mut Vec<Problem>,
+    /// The files that are being decoded, outermost first. Importing one of them again is a circle.
+    open_files: Vec<PathBuf>,
+}
+
+impl Importer<'_> {
+    fn decode(&mut self, mut root: Node, path: &Path) -> KinderFile {
+        resolve_merge_keys(&mut root, self.problems);
+        let mut file = decode_file(&root, self.problems);
+        file.warnings = changed_value_warnings(&root, self.sources);
+
+        self.open_files
+            .push(path.canonicalize().unwrap_or_else(|_| path.to_owned()));
+        for task in std::mem::take(&mut file.tasks) {
+            if !task.is_import() {
+                file.tasks.push(task);
+            } else if let Some(imported) = self.import(&task, path) {
+                file.tasks.extend(imported.tasks);
+                file.warnings.extend(imported.warnings);
+                // the importing file overrides its imports; of two imports, the first wins
+                add_missing(&mut file.vars, imported.vars);
+                add_missing(&mut file.env, imported.env);
+            }
+        }
+        self.open_files.pop();
+        file
+    }
+
+    /// `None` if the file cannot be read, which is reported as a problem.
+    fn import(&mut self, task: &KinderTask, importing_file: &Path) -> Option<KinderFile> {
+        let place = task.import.place.unwrap_or(task.place);
+        let (path, root) = self.sources.import(
+            &task.import.text,
+            place,
+            importing_file,
+            &self.open_files,
+            Dialect::Yaml11,
+            self.problems,
+        )?;
+        Some(self.decode(root, &path))
+    }
+}
+
+fn add_missing(values: &mut BTreeMap<String, Raw>, imported: BTreeMap<String, Raw>) {
+    for (name, value) in imported {
+        values.entry(name).or_insert(value);
+    }
+}

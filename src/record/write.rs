@@ -1,0 +1,84 @@
+//! Writes the record: every event as one JSON object per line.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use thiserror::Error;
+
+use super::EVENTS_FILE;
+use crate::event::Entry;
+use crate::sys::file::replaceable;
+
+#[derive(Debug, Error)]
+pub(crate) enum FinishError {
+    #[error(transparent)]
+    Flush(#[from] io::Error),
+    #[error("{path} was removed while it was being written")]
+    Removed { path: PathBuf },
+}
+
+pub(crate) struct RecordWriter {
+    path: PathBuf,
+    file: BufWriter<File>,
+}
+
+impl RecordWriter {
+    /// Starts an empty record in `dir`. Fails if its name is taken by something that is no regular file.
+    pub(crate) fn create(dir: &Path) -> io::Result<Self> {
+        let path = dir.join(EVENTS_FILE);
+        replaceable(&path)?;
+        let file = BufWriter::new(File::create(&path)?);
+        Ok(Self { path, file })
+    }
+
+    /// Flushes at once, so that a run that is killed loses no event.
+    pub(crate) fn append(&mut self, entry: &Entry) -> io::Result<()> {
+        serde_json::to_writer(&mut self.file, entry)?;
+        self.file.write_all(b"\n")?;
+        self.file.flush()
+    }
+
+    pub(crate) fn finish(&mut self) -> Result<(), FinishError> {
+        self.file.flush()?;
+        if self.is_still_in_folder() {
+            Ok(())
+        } else {
+            Err(FinishError::Removed {
+                path: self.path.clone(),
+            })
+        }
+    }
+
+    fn is_still_in_folder(&self) -> bool {
+        match (fs::metadata(&self.path), self.file.get_ref().metadata()) {
+            (Ok(in_folder), Ok(open)) => {
+                in_folder.dev() == open.dev() && in_folder.ino() == open.ino()
+            }
+            _ => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn events_go_to_a_regular_file_only() {
+        let dir = tempfile::tempdir().expect("a folder");
+        // a device, because a FIFO would block a failing test
+        std::os::unix::fs::symlink("/dev/null", dir.path().join(EVENTS_FILE)).expect("linked");
+
+        let error = RecordWriter::create(dir.path())
+            .err()
+            .expect("a device")
+            .to_string();
+
+        assert!(
+            error.ends_with("events.jsonl is no regular file"),
+            "{error}"
+        );
+    }
+}

@@ -1,0 +1,105 @@
+//! What several formats ask about cases, their tasks and their verdicts.
+
+use std::time::Duration;
+
+use crate::event::Outcome;
+use crate::state::{Case, CaseEnd, Seen, State, Task, TaskState};
+use crate::text::style::join_counts;
+
+/// Whether the case's run has planned other cases too.
+pub(super) fn is_one_of_several(case: &Case) -> bool {
+    case.of > 1
+}
+
+pub(super) fn find_task(case: &Case, index: usize) -> Option<&Task> {
+    case.tasks.iter().find(|task| task.plan.index == index)
+}
+
+pub(super) fn tasks_in_group<'a>(
+    case: &'a Case,
+    group: &'a Task,
+) -> impl Iterator<Item = &'a Task> {
+    case.tasks
+        .iter()
+        .filter(move |task| task.plan.group == Some(group.plan.index))
+}
+
+pub(super) fn is_group(case: &Case, task: &Task) -> bool {
+    tasks_in_group(case, task).next().is_some()
+}
+
+/// Whether the task was stopped while it ran. [`Task::stopped`] also holds for one that never started or never ended.
+pub(super) fn was_interrupted(task: &Task) -> bool {
+    matches!(
+        task.state,
+        TaskState::Ended {
+            outcome: Outcome::Stopped,
+            ..
+        }
+    )
+}
+
+/// `None` for a task that was not planned.
+pub(super) fn task_timeout(task: &Task) -> Option<Duration> {
+    if task.plan.limit == Duration::MAX {
+        None
+    } else {
+        Some(task.plan.limit)
+    }
+}
+
+/// The verdicts on all expectations, each with its task.
+pub(super) fn task_verdicts(case: &Case) -> impl Iterator<Item = (&Task, &Seen)> {
+    case.tasks
+        .iter()
+        .flat_map(|task| task.verdicts.iter().map(move |verdict| (task, verdict)))
+}
+
+/// The verdicts on all expectations, then those on the invariants.
+pub(super) fn all_verdicts(case: &Case) -> impl Iterator<Item = &Seen> {
+    case.tasks
+        .iter()
+        .flat_map(|task| &task.verdicts)
+        .chain(&case.invariants)
+}
+
+pub(super) fn join_task_names(case: &Case, is_included: impl Fn(&Task) -> bool) -> String {
+    let names: Vec<&str> = case
+        .tasks
+        .iter()
+        .filter(|task| is_included(task))
+        .map(|task| task.plan.name.as_str())
+        .collect();
+    names.join(", ")
+}
+
+/// `wanted 3 voters; saw 2`.
+pub(super) fn expected_and_actual(verdict: &Seen) -> String {
+    format!(
+        "wanted {}; saw {}",
+        verdict.judgement.wanted, verdict.judgement.saw
+    )
+}
+
+/// [`expected_and_actual`], and below it the samples that show it.
+pub(super) fn explain_with_samples(verdict: &Seen) -> String {
+    let mut lines = vec![expected_and_actual(verdict)];
+    lines.extend(verdict.lines());
+    lines.join("\n")
+}
+
+/// `1 failed, 2 passed`.
+pub(super) fn describe_case_counts(run: &State) -> String {
+    let counts = join_counts(&[
+        (run.count(CaseEnd::Failed), "failed"),
+        (run.count(CaseEnd::Stopped), "stopped"),
+        (run.count(CaseEnd::Inconclusive), "inconclusive"),
+        (run.count(CaseEnd::Left), "not cleaned up"),
+        (run.count(CaseEnd::Passed), "passed"),
+    ]);
+    if counts.is_empty() {
+        "none ended".into()
+    } else {
+        counts
+    }
+}

@@ -1,0 +1,32 @@
+//! The result of a JUnit testcase, and the texts that joinder's and kinder's formats share.
+
+pub(in crate::report) const NOT_RUN: &str = "it did not run";
+pub(in crate::report) const STILL_RUNNING: &str =
+    "it was still running when this file was last written: joinder was killed or crashed";
+/// kinder's text.
+pub(in crate::report) const CANCELED: &str = "task was canceled by the user";
+
+/// kinder's text.
+pub(in crate::report) fn timeout_message(timeout: &str) -> String {
+    format!("timeout. The task did not complete in less than {timeout} as expected")
+}
+
+pub(in crate::report) enum TestResult {
+    Passed,
+    PassedWithNote(String),
+    Failure(String),
+    Error(String),
+    Skipped(String),
+}
+
+impl TestResult {
+    pub(in crate::report) fn message(&self) -> Option<&str> {
+        match self {
+            Self::Passed => None,
+            Self::PassedWithNote(message)
+            | Self::Failure(message)
+            | Self::Error(message)
+            | Self::Skipped(message) => Some(message),
+        }
+    }
+}

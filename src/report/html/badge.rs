@@ -1,0 +1,45 @@
+//! The coloured word that shows a verdict.
+
+use serde::Serialize;
+
+use crate::event::Verdict;
+use crate::text::style::verdict_label;
+
+/// Its name is the CSS class that gives the colour.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum StatusClass {
+    Pass,
+    Known,
+    Inconclusive,
+    Fail,
+}
+
+impl StatusClass {
+    pub(super) fn for_verdict(verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::Pass => Self::Pass,
+            Verdict::Known | Verdict::NotApplicable => Self::Known,
+            Verdict::Inconclusive => Self::Inconclusive,
+            Verdict::Fail => Self::Fail,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(super) struct Badge {
+    class: StatusClass,
+    word: &'static str,
+}
+
+impl Badge {
+    pub(super) const IGNORED: Self = Self::new(StatusClass::Known, "IGNORED");
+
+    pub(super) const fn new(class: StatusClass, word: &'static str) -> Self {
+        Self { class, word }
+    }
+
+    pub(super) fn for_verdict(verdict: Verdict) -> Self {
+        Self::new(StatusClass::for_verdict(verdict), verdict_label(verdict))
+    }
+}

@@ -1,0 +1,240 @@
+//! The verdicts and the failed steps of a case, each with what shows it.
+
+use serde::Serialize;
+
+use super::badge::{Badge, StatusClass};
+use super::scale::Scale;
+use crate::event::{INVARIANTS, Verdict};
+use crate::report::case_queries::{task_verdicts, tasks_in_group};
+use crate::report::periods::task_period;
+use crate::state::{Case, KubeadmRun, Seen, Shown, State, Task};
+use crate::sys::clock::Stamp;
+
+/// The name of the finding about a task's step. `page.html` has it too.
+const STEP_FINDING: &str = "the step itself";
+
+#[derive(Serialize)]
+pub(super) struct Finding {
+    #[serde(flatten)]
+    pub(super) badge: Badge,
+    pub(super) task: String,
+    pub(super) name: String,
+    #[serde(rename = "wanted")]
+    expected: String,
+    #[serde(rename = "saw")]
+    pub(super) actual: String,
+    evidence: Vec<Evidence>,
+    tails: Vec<LogTail>,
+}
+
+#[derive(Serialize)]
+struct Evidence {
+    seq: u64,
+    /// `None` if only the number of the event is known.
+    time: Option<String>,
+    text: String,
+    /// It is no evidence itself, but the last sample before the verdict.
+    #[serde(rename = "last")]
+    is_last_sample: bool,
+}
+
+#[derive(Serialize)]
+struct LogTail {
+    title: String,
+    lines: Vec<String>,
+}
+
+/// In the order in which problems are listed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Severity {
+    Failed,
+    Inconclusive,
+    Known,
+    Ignored,
+}
+
+/// Failed steps, and expectations that did not pass; the worst first.
+pub(super) fn problems(run: &State, case: &Case, scale: Scale) -> Vec<Finding> {
+    let mut problems = Vec::new();
+    for task in &case.tasks {
+        // a group fails because of its tasks, which are listed themselves
+        if !has_failed_subtask(case, task)
+            && let Some(finding) = Finding::for_failed_step(run, case, task, scale)
+        {
+            let severity = if task.failed() {
+                Severity::Failed
+            } else {
+                Severity::Ignored
+            };
+            problems.push((severity, finding));
+        }
+
+        for check in &task.verdicts {
+            if let Some(severity) = expectation_severity(task, check) {
+                problems.push((severity, Finding::for_expectation(task, check, scale)));
+            }
+        }
+    }
+
+    problems.sort_by_key(|(severity, _)| *severity);
+    problems.into_iter().map(|(_, finding)| finding).collect()
+}
+
+/// Also those that do not apply.
+pub(super) fn passed_expectations(case: &Case, scale: Scale) -> Vec<Finding> {
+    task_verdicts(case)
+        .filter(|(task, check)| expectation_severity(task, check).is_none())
+        .map(|(task, check)| Finding::for_expectation(task, check, scale))
+        .collect()
+}
+
+/// The worst first.
+pub(super) fn invariants(case: &Case, scale: Scale) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for verdict in [
+        Verdict::Fail,
+        Verdict::Inconclusive,
+        Verdict::Known,
+        Verdict::Pass,
+        Verdict::NotApplicable,
+    ] {
+        let badge = match verdict {
+            Verdict::NotApplicable => Badge::new(StatusClass::Known, "NOT APPLICABLE"),
+            _ => Badge::for_verdict(verdict),
+        };
+        for check in case.invariants(verdict) {
+            findings.push(Finding::for_check(badge, INVARIANTS, check, scale));
+        }
+    }
+    findings
+}
+
+pub(super) fn has_failed_subtask(case: &Case, group: &Task) -> bool {
+    tasks_in_group(case, group).any(|task| task.trouble().is_some())
+}
+
+/// `None` if it is no problem.
+fn expectation_severity(task: &Task, check: &Seen) -> Option<Severity> {
+    match check.judgement.verdict {
+        Verdict::Pass | Verdict::NotApplicable => None,
+        Verdict::Fail if task.forgiven() => Some(Severity::Ignored),
+        Verdict::Fail => Some(Severity::Failed),
+        Verdict::Inconclusive => Some(Severity::Inconclusive),
+        Verdict::Known => Some(Severity::Known),
+    }
+}
+
+impl Finding {
+    fn for_expectation(task: &Task, check: &Seen, scale: Scale) -> Self {
+        let badge = match check.judgement.verdict {
+            Verdict::Fail if task.forgiven() => Badge::IGNORED,
+            verdict => Badge::for_verdict(verdict),
+        };
+        Self::for_check(badge, &task.plan.name, check, scale)
+    }
+
+    fn for_check(badge: Badge, task_name: &str, check: &Seen, scale: Scale) -> Self {
+        Self {
+            badge,
+            task: task_name.to_owned(),
+            name: check.judgement.name.clone(),
+            expected: check.judgement.wanted.clone(),
+            actual: check.judgement.saw.clone(),
+            evidence: check
+                .shown
+                .iter()
+                .map(|line| Evidence::new(line, scale))
+                .collect(),
+            tails: Vec::new(),
+        }
+    }
+
+    /// `None` if the step did not fail.
+    fn for_failed_step(run: &State, case: &Case, task: &Task, scale: Scale) -> Option<Self> {
+        let reason = task.trouble()?;
+        let badge = if task.failed() {
+            Badge::for_verdict(Verdict::Fail)
+        } else {
+            Badge::IGNORED
+        };
+
+        Some(Self {
+            badge,
+            task: task.plan.name.clone(),
+            name: STEP_FINDING.to_owned(),
+            expected: task.plan.what.clone(),
+            actual: reason,
+            evidence: Vec::new(),
+            tails: log_tails(run, case, task, scale),
+        })
+    }
+}
+
+impl Evidence {
+    fn new(line: &Shown, scale: Scale) -> Self {
+        let (time, text) = match &line.sample {
+            Some((time, text)) => (Some(scale.format_time(*time)), text.to_string()),
+            None => (None, String::new()),
+        };
+        Self {
+            seq: line.seq,
+            time,
+            text,
+            is_last_sample: line.last,
+        }
+    }
+}
+
+/// What may explain why a step failed: its output, warnings, and the output of each kubeadm that did not succeed.
+fn log_tails(run: &State, case: &Case, task: &Task, scale: Scale) -> Vec<LogTail> {
+    let mut tails = Vec::new();
+    if !task.tail.is_empty() {
+        tails.push(LogTail {
+            title: "last lines of its output".to_owned(),
+            lines: task.tail.clone().into(),
+        });
+    }
+
+    let warnings = warnings_during(run, task, scale);
+    if !warnings.is_empty() {
+        tails.push(LogTail {
+            title: "warnings during this step".to_owned(),
+            lines: warnings,
+        });
+    }
+
+    for (name, node) in run.cluster.sorted() {
+        for kubeadm in &node.kubeadm {
+            if !kubeadm.passed() && is_during(kubeadm.began, task) {
+                tails.push(kubeadm_tail(kubeadm, case.short(name), scale));
+            }
+        }
+    }
+    tails
+}
+
+fn warnings_during(run: &State, task: &Task, scale: Scale) -> Vec<String> {
+    run.notes
+        .iter()
+        .filter(|(time, is_warning, _)| *is_warning && is_during(*time, task))
+        .map(|(time, _, text)| format!("{} {text}", scale.format_time(*time)))
+        .collect()
+}
+
+fn kubeadm_tail(kubeadm: &KubeadmRun, node: &str, scale: Scale) -> LogTail {
+    let command = &kubeadm.command;
+    let phase = kubeadm.phase().unwrap_or("no phase");
+    let end = match kubeadm.ended {
+        Some(time) => format!("ended at {}", scale.format_time(time)),
+        None => "never ended".to_owned(),
+    };
+
+    LogTail {
+        title: format!("kubeadm {command} on {node} {end}, in phase {phase}; its last lines"),
+        lines: kubeadm.tail.clone().into(),
+    }
+}
+
+fn is_during(time: Stamp, task: &Task) -> bool {
+    task_period(task).is_some_and(|period| period.closed_at(time).contains(time))
+}

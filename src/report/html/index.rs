@@ -1,0 +1,66 @@
+//! `index.html`: the cases of a run, each with its verdicts and a link to its page, worst first.
+
+use std::io;
+
+use serde::Serialize;
+
+use super::PAGE_FILE;
+use super::outcome::CaseOutcome;
+use super::render::render_template;
+use crate::event::Verdict;
+use crate::state::{Case, State};
+use crate::sys::clock::human;
+
+#[derive(Serialize)]
+struct IndexView<'a> {
+    title: String,
+    sentence: String,
+    cases: Vec<CaseRow<'a>>,
+}
+
+#[derive(Serialize)]
+struct CaseRow<'a> {
+    name: &'a str,
+    link: String,
+    outcome: CaseOutcome,
+    passed: usize,
+    failed: usize,
+    inconclusive: usize,
+    known: usize,
+    took: String,
+}
+
+pub(in crate::report) fn render_index(run: &State) -> io::Result<Vec<u8>> {
+    let mut cases: Vec<&Case> = run.cases().collect();
+    cases.sort_by_key(|case| (case.end(), case.index));
+
+    let run_id = run.about.as_ref().map_or("", |(id, ..)| id);
+    let planned = cases.first().map_or(0, |case| case.of);
+    let end = match run.finished {
+        Some((exit_code, took)) => format!("exit code {exit_code} after {}", human(took)),
+        None => "not finished".to_owned(),
+    };
+
+    let view = IndexView {
+        title: format!("run {run_id}"),
+        sentence: format!("{} of {planned} cases ran; {end}.", cases.len()),
+        cases: cases.into_iter().map(CaseRow::new).collect(),
+    };
+    render_template("index.html", &view)
+}
+
+impl<'a> CaseRow<'a> {
+    fn new(case: &'a Case) -> Self {
+        Self {
+            name: &case.name,
+            // `./` makes any folder name a relative link
+            link: format!("./{}/{PAGE_FILE}", case.folder),
+            outcome: CaseOutcome::new(case),
+            passed: case.verdicts(Verdict::Pass),
+            failed: case.verdicts(Verdict::Fail),
+            inconclusive: case.verdicts(Verdict::Inconclusive),
+            known: case.verdicts(Verdict::Known),
+            took: case.took.map(human).unwrap_or_default(),
+        }
+    }
+}

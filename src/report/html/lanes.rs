@@ -1,0 +1,197 @@
+//! The geometry of the timeline: lanes below each other, with bars and flags on them. Heights are in pixels, horizontal
+//! positions in percent.
+
+use serde::Serialize;
+
+use super::scale::Scale;
+use crate::sys::clock::{Stamp, human};
+use crate::sys::time_range::TimeRange;
+
+/// The ticks above the lanes, and again below them.
+const AXIS_HEIGHT: u32 = 22;
+pub(super) const TALL_LANE: u32 = 20;
+pub(super) const LOW_LANE: u32 = 15;
+pub(super) const LANE_GAP: u32 = 3;
+/// To the right of this position, a flag has its text on its left.
+const RIGHT_EDGE: f64 = 0.9;
+
+/// Its name is the CSS class.
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum LabelStyle {
+    Head,
+    Sub,
+    Node,
+}
+
+#[derive(Serialize)]
+pub(super) struct Label {
+    y: u32,
+    #[serde(rename = "h")]
+    height: u32,
+    text: String,
+    class: LabelStyle,
+}
+
+#[derive(Serialize)]
+pub(super) struct Bar {
+    x: String,
+    y: u32,
+    width: String,
+    height: u32,
+    /// CSS classes, separated by spaces.
+    class: String,
+    text: String,
+    /// The smallest zoom level at which the text fits.
+    text_zoom: Option<u32>,
+    /// The tooltip.
+    title: String,
+}
+
+/// A moment on a lane.
+#[derive(Serialize)]
+pub(super) struct Flag {
+    x: String,
+    y: u32,
+    #[serde(rename = "h")]
+    height: u32,
+    text: String,
+    #[serde(rename = "left")]
+    is_text_on_left: bool,
+    title: String,
+}
+
+/// Bars and flags are added to the lane that was started last.
+#[derive(Serialize)]
+pub(super) struct Lanes {
+    labels: Vec<Label>,
+    bars: Vec<Bar>,
+    flags: Vec<Flag>,
+    #[serde(skip)]
+    scale: Scale,
+    #[serde(skip)]
+    current: CurrentLane,
+    #[serde(skip)]
+    next_y: u32,
+}
+
+#[derive(Default)]
+struct CurrentLane {
+    top: u32,
+    height: u32,
+    row: u32,
+}
+
+impl CurrentLane {
+    fn top_of_row(&self, row: u32) -> u32 {
+        self.top + row * (self.height + LANE_GAP)
+    }
+}
+
+impl Lanes {
+    pub(super) fn new(scale: Scale) -> Self {
+        Self {
+            labels: Vec::new(),
+            bars: Vec::new(),
+            flags: Vec::new(),
+            scale,
+            current: CurrentLane::default(),
+            next_y: AXIS_HEIGHT,
+        }
+    }
+
+    /// The top of the next lane.
+    pub(super) fn next_y(&self) -> u32 {
+        self.next_y
+    }
+
+    pub(super) fn total_height(&self) -> u32 {
+        self.next_y + AXIS_HEIGHT
+    }
+
+    pub(super) fn has_bar_of_class(&self, class: &str) -> bool {
+        self.bars
+            .iter()
+            .flat_map(|bar| bar.class.split(' '))
+            .any(|bar_class| bar_class == class)
+    }
+
+    pub(super) fn add_space(&mut self, height: u32) {
+        self.next_y += height;
+    }
+
+    pub(super) fn start_lane(&mut self, label: &str, style: LabelStyle, height: u32) {
+        let top = self.next_y;
+        self.labels.push(Label {
+            y: top,
+            height,
+            text: label.to_owned(),
+            class: style,
+        });
+
+        self.current = CurrentLane {
+            top,
+            height,
+            row: 0,
+        };
+        self.select_row(0);
+    }
+
+    /// Puts the following bars into this row of the lane, which grows as needed.
+    pub(super) fn select_row(&mut self, row: u32) {
+        self.current.row = row;
+        self.next_y = self.next_y.max(self.current.top_of_row(row + 1));
+    }
+
+    /// The tooltip gets the bar's times appended.
+    pub(super) fn add_bar(&mut self, range: TimeRange, class: &str, text: &str, tooltip: &str) {
+        let scale = self.scale;
+        let title = format!(
+            "{tooltip}\n{} to {} ({})",
+            scale.format_time(range.start),
+            scale.format_time(range.end),
+            human(range.duration())
+        );
+
+        self.bars.push(Bar {
+            x: scale.x_percent(range.start),
+            y: self.current.top_of_row(self.current.row),
+            width: scale.width_percent(range),
+            height: self.current.height,
+            class: class.to_owned(),
+            text: text.to_owned(),
+            text_zoom: scale.zoom_to_fit(text, range),
+            title,
+        });
+    }
+
+    pub(super) fn add_flag(&mut self, time: Stamp, text: &str, tooltip: String) {
+        self.flags.push(Flag {
+            x: self.scale.x_percent(time),
+            y: self.current.top,
+            height: self.current.height,
+            text: text.to_owned(),
+            is_text_on_left: self.scale.position(time) > RIGHT_EDGE,
+            title: tooltip,
+        });
+    }
+}
+
+/// For each range, the first row in which it starts after the range before it has ended.
+pub(super) fn assign_rows(ranges: impl Iterator<Item = TimeRange>) -> Vec<u32> {
+    let mut row_ends: Vec<Stamp> = Vec::new();
+    let mut rows = Vec::new();
+
+    for range in ranges {
+        let row = row_ends
+            .iter()
+            .position(|end| *end <= range.start)
+            .unwrap_or(row_ends.len());
+        match row_ends.get_mut(row) {
+            Some(end) => *end = range.end,
+            None => row_ends.push(range.end),
+        }
+        rows.push(u32::try_from(row).unwrap_or(0));
+    }
+    rows
+}

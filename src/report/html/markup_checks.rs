@@ -1,0 +1,124 @@
+//! For tests: checks that a page is well formed, and that no text from outside has become markup.
+
+/// Elements and attributes that the templates use.
+const ELEMENTS: &str = "html head meta title style body a header p h1 h2 h3 dl div dt dd code main section article span ul li details summary pre \
+    table thead tbody tr th td time fieldset legend label input svg defs pattern rect g line text path polyline figure figcaption b small strong footer";
+const ATTRIBUTES: &str = "lang charset http-equiv content name href class title tabindex role aria-label aria-labelledby aria-hidden scope id open \
+    type value checked style x y width height d points viewBox preserveAspectRatio overflow y1 y2 x1 x2 patternUnits patternTransform text-anchor";
+
+struct Tag<'a> {
+    name: &'a str,
+    attributes: Vec<(&'a str, &'a str)>,
+    kind: TagKind,
+}
+
+enum TagKind {
+    Start,
+    End,
+    Empty,
+}
+
+/// Every element is known and closed, and the page loads and links to nothing outside.
+pub(super) fn assert_safe_page(html: &str) {
+    let mut open_elements = Vec::new();
+    for tag in parse_tags(html) {
+        assert_known_tag(&tag);
+        match tag.kind {
+            TagKind::Empty => {}
+            TagKind::Start => open_elements.push(tag.name),
+            TagKind::End => assert_eq!(open_elements.pop(), Some(tag.name), "ends in its place"),
+        }
+    }
+    assert_eq!(open_elements, [""; 0], "all is closed");
+
+    assert!(html.contains("default-src 'none'"), "its policy");
+    let (_, after_style_tag) = html.split_once("<style>").expect("a style");
+    let (style, _) = after_style_tag.split_once("</style>").expect("its end");
+    assert!(
+        !style.contains("url(") && !style.contains("@import"),
+        "the style asks for nothing"
+    );
+
+    assert!(
+        html.chars().all(|c| c == '\n' || !c.is_control()),
+        "no character commands"
+    );
+}
+
+fn assert_known_tag(tag: &Tag<'_>) {
+    assert!(is_listed(ELEMENTS, tag.name), "<{}>", tag.name);
+
+    for &(attribute, value) in &tag.attributes {
+        assert!(
+            is_listed(ATTRIBUTES, attribute),
+            "{attribute}={value:?} of <{}>",
+            tag.name
+        );
+        assert!(
+            attribute != "href" || is_internal_link(value),
+            "href={value:?}"
+        );
+    }
+}
+
+fn is_listed(list: &str, name: &str) -> bool {
+    list.split_whitespace().any(|listed| listed == name)
+}
+
+fn is_internal_link(escaped: &str) -> bool {
+    let link = escaped.replace("&#x2f;", "/");
+    let is_page_of_case = link.starts_with("./") && link.ends_with("/report.html");
+    link.starts_with('#') || link == "../index.html" || is_page_of_case
+}
+
+/// Panics if the templates could not have produced the HTML.
+fn parse_tags(html: &str) -> Vec<Tag<'_>> {
+    let mut tags = Vec::new();
+    let mut rest = html.strip_prefix("<!doctype html>").expect("its type");
+    while let Some((_, from_tag)) = rest.split_once('<') {
+        let (tag, after_tag) = from_tag.split_once('>').expect("a tag ends");
+        tags.push(parse_tag(tag));
+        rest = after_tag;
+    }
+    tags
+}
+
+/// `text` is what stands between the angle brackets.
+fn parse_tag(text: &str) -> Tag<'_> {
+    let content = text.trim_matches('/');
+    let (name, attributes) = content
+        .split_once(char::is_whitespace)
+        .unwrap_or((content, ""));
+
+    let kind = if text.starts_with('/') {
+        TagKind::End
+    } else if text.ends_with('/') || ["meta", "input"].contains(&name) {
+        TagKind::Empty
+    } else {
+        TagKind::Start
+    };
+    Tag {
+        name,
+        attributes: parse_attributes(attributes),
+        kind,
+    }
+}
+
+fn parse_attributes(text: &str) -> Vec<(&str, &str)> {
+    let mut attributes = Vec::new();
+    let mut rest = text.trim_start();
+    while !rest.is_empty() {
+        let name_end = rest
+            .find(|c: char| c == '=' || c.is_whitespace())
+            .unwrap_or(rest.len());
+        let (name, after_name) = rest.split_at(name_end);
+        let (value, after_value) = match after_name.strip_prefix("=\"") {
+            Some(quoted) => quoted.split_once('"').expect("a value ends"),
+            None => ("", after_name),
+        };
+
+        attributes.push((name, value));
+        rest = after_value.trim_start();
+    }
+    attributes
+}

@@ -1,0 +1,131 @@
+//! The result of a case, as a badge and a sentence.
+
+use serde::Serialize;
+
+use super::badge::{Badge, StatusClass};
+use super::findings::has_failed_subtask;
+use crate::event::Verdict;
+use crate::report::case_queries::{join_task_names, task_verdicts, was_interrupted};
+use crate::state::{Case, CaseEnd, Task};
+use crate::text::style::surround_nonempty;
+
+const MAX_NAMED_FAILURES: usize = 3;
+
+#[derive(Serialize)]
+pub(super) struct CaseOutcome {
+    #[serde(flatten)]
+    badge: Badge,
+    pub(super) sentence: String,
+}
+
+impl CaseOutcome {
+    pub(super) fn new(case: &Case) -> Self {
+        let badge = match case.end() {
+            CaseEnd::Failed => Badge::new(StatusClass::Fail, "Failed"),
+            CaseEnd::Stopped => Badge::new(StatusClass::Inconclusive, "Stopped"),
+            CaseEnd::Inconclusive => Badge::new(StatusClass::Inconclusive, "Inconclusive"),
+            CaseEnd::Left => Badge::new(StatusClass::Fail, "Passed, not cleaned up"),
+            CaseEnd::Passed => Badge::new(StatusClass::Pass, "Passed"),
+        };
+
+        let sentence = match case.verdicts(Verdict::Known) {
+            0 => describe_result(case),
+            known => format!("{} {known} failed as known.", describe_result(case)),
+        };
+        Self { badge, sentence }
+    }
+}
+
+fn describe_result(case: &Case) -> String {
+    let total = count_applicable_expectations(case);
+    match case.end() {
+        CaseEnd::Failed => describe_failure(case),
+        CaseEnd::Stopped => {
+            let unfinished = join_task_names(case, Task::stopped);
+            format!("Stopped before the end of: {unfinished}. The rest of the run is unknown.")
+        }
+        CaseEnd::Inconclusive => describe_inconclusive(case),
+        CaseEnd::Left => format!(
+            "All {total} expectations passed; objects that could not be removed are listed below."
+        ),
+        CaseEnd::Passed if total == 0 => "All steps succeeded; there were no expectations.".into(),
+        CaseEnd::Passed => {
+            let passed = total - case.verdicts(Verdict::Known);
+            format!("{passed} of {total} expectations passed.")
+        }
+    }
+}
+
+fn describe_failure(case: &Case) -> String {
+    let steps = describe_steps(case);
+
+    let total = count_applicable_expectations(case);
+    let expectations = match case.verdicts(Verdict::Fail) {
+        _ if total == 0 => String::new(),
+        0 => "; no expectation failed".to_owned(),
+        failed => format!(
+            "; {failed} of {total} expectations failed: {}",
+            name_failed_expectations(case)
+        ),
+    };
+
+    let broken = invariant_names(case, Verdict::Fail).join(", ");
+    let invariants = surround_nonempty(" Broken invariants: ", &broken, ".");
+    format!("{steps}{expectations}.{invariants}")
+}
+
+fn describe_steps(case: &Case) -> String {
+    let failed = join_task_names(case, |task| {
+        task.failed() && task.trouble().is_some() && !has_failed_subtask(case, task)
+    });
+    if !failed.is_empty() {
+        return format!("What failed: {failed}");
+    }
+
+    let interrupted = join_task_names(case, was_interrupted);
+    if !interrupted.is_empty() {
+        return format!("Stopped before it finished: {interrupted}");
+    }
+
+    "All steps succeeded".to_owned()
+}
+
+fn describe_inconclusive(case: &Case) -> String {
+    let inconclusive = case.verdicts(Verdict::Inconclusive);
+    let invariants = invariant_names(case, Verdict::Inconclusive);
+    if inconclusive == 0 && !invariants.is_empty() {
+        return format!(
+            "Nothing failed, but invariants are inconclusive: {}.",
+            invariants.join(", ")
+        );
+    }
+
+    let total = count_applicable_expectations(case);
+    format!("Nothing failed, but {inconclusive} of {total} expectations are inconclusive.")
+}
+
+fn name_failed_expectations(case: &Case) -> String {
+    let mut names: Vec<String> = task_verdicts(case)
+        .filter(|(_, check)| check.judgement.verdict == Verdict::Fail)
+        .map(|(task, check)| format!("{} / {}", task.plan.name, check.judgement.name))
+        .collect();
+
+    if names.len() > MAX_NAMED_FAILURES {
+        let unnamed = names.len() - MAX_NAMED_FAILURES;
+        names.truncate(MAX_NAMED_FAILURES);
+        names.push(format!("{unnamed} more"));
+    }
+    names.join(", ")
+}
+
+fn invariant_names(case: &Case, verdict: Verdict) -> Vec<&str> {
+    case.invariants(verdict)
+        .map(|check| check.judgement.name.as_str())
+        .collect()
+}
+
+fn count_applicable_expectations(case: &Case) -> usize {
+    task_verdicts(case)
+        .filter(|(_, check)| check.judgement.verdict != Verdict::NotApplicable)
+        .count()
+}

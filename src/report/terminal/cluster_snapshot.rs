@@ -1,0 +1,182 @@
+//! The state of a running cluster at one moment. Its JSON is the output of `joinder watch`, described in `docs/reference/watch.md`.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde::Serialize;
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+// RENAME: ClusterSnapshot
+pub struct Board {
+    #[serde(rename = "at")]
+    // RENAME: time
+    pub at: Timestamp,
+    /// The cluster's name.
+    pub cluster: String,
+    /// Kubernetes version; empty until a node has reported it.
+    pub kubernetes: String,
+    /// Number of voters in the newest member list.
+    pub voters: usize,
+    /// Number of learners in it.
+    pub learners: usize,
+    /// The node whose member is the leader, according to the member with the highest term.
+    pub leader: Option<String>,
+    /// The highest term of all members; `None` if none answers.
+    pub term: Option<u64>,
+    #[serde(rename = "slot")]
+    // RENAME: learner_slot
+    pub slot: Option<Slot>,
+    /// Alarms and errors that members report.
+    pub alarms: Vec<String>,
+    /// More than one if the members belong to different clusters.
+    #[serde(rename = "clusters")]
+    // RENAME: cluster_ids
+    pub clusters: Vec<String>,
+    /// Control planes first.
+    pub nodes: Vec<Row>,
+    #[serde(rename = "strangers")]
+    // RENAME: members_without_node
+    pub strangers: Vec<Member>,
+}
+
+/// The member that holds the learner slot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+// RENAME: SlotSnapshot
+pub struct Slot {
+    /// Its name, or its ID if it has no name yet.
+    pub holder: String,
+    pub started: bool,
+    /// How long it has been a learner, as far as observed.
+    #[serde(rename = "seen_ms")]
+    // RENAME: observed_ms
+    pub seen_ms: u64,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+// RENAME: NodeSnapshot
+pub struct Row {
+    #[serde(rename = "node")]
+    // RENAME: name
+    pub node: String,
+    /// `control-plane` or `worker`.
+    pub role: String,
+    /// `running`, `not answering`, or the container's state.
+    pub state: String,
+    /// Why it does not answer, or why its member does not.
+    #[serde(rename = "why")]
+    // RENAME: error
+    pub why: Option<String>,
+    pub member: Option<Member>,
+    /// By the name of the component.
+    #[serde(rename = "used")]
+    // RENAME: usage
+    pub used: BTreeMap<String, Use>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a fact that a reader asks for by name"
+)]
+// RENAME: MemberSnapshot
+pub struct Member {
+    /// In hexadecimal.
+    pub id: String,
+    /// Empty until it has started.
+    pub name: String,
+    pub learner: bool,
+    /// Whether it has published its name.
+    pub started: bool,
+    #[serde(rename = "leads")]
+    // RENAME: is_leader
+    pub leads: bool,
+    #[serde(rename = "answers")]
+    // RENAME: is_answering
+    pub answers: bool,
+    /// Its raft index.
+    pub index: Option<u64>,
+    /// Number of entries behind the leader.
+    pub lag: Option<u64>,
+    /// Its index as a percentage of the leader's.
+    pub in_sync: Option<f64>,
+    /// In bytes.
+    pub db_size: Option<u64>,
+    /// etcd's version.
+    pub version: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+// RENAME: ComponentUsage
+pub struct Use {
+    /// CPU time per second of wall time: 1 is one core.
+    pub cores: Option<f64>,
+    /// Bytes of resident anonymous memory; 0 if the kernel does not report it.
+    pub rss: u64,
+    /// Bytes of memory without idle page cache; 0 if the kernel does not report it.
+    pub working_set: u64,
+}
+
+impl Board {
+    /// Compares what counts as a change for a reader: indexes, sizes, times and resource use do not.
+    pub(super) fn has_same_status(&self, other: &Self) -> bool {
+        self.leader == other.leader
+            && self.term == other.term
+            && self.alarms == other.alarms
+            && self.clusters == other.clusters
+            && all_pairs_match(&self.nodes, &other.nodes, Row::has_same_status)
+            && all_pairs_match(&self.strangers, &other.strangers, Member::has_same_status)
+    }
+
+    pub(super) fn has_answering_member(&self) -> bool {
+        self.term.is_some()
+    }
+
+    /// A node's name without the cluster's.
+    pub(super) fn short_name<'a>(&self, node: &'a str) -> &'a str {
+        node.strip_prefix(&format!("{}-", self.cluster))
+            .unwrap_or(node)
+    }
+}
+
+impl Row {
+    pub(super) fn is_running(&self) -> bool {
+        self.state == "running"
+    }
+
+    fn has_same_status(&self, other: &Self) -> bool {
+        self.node == other.node
+            && self.state == other.state
+            && all_pairs_match(
+                self.member.as_slice(),
+                other.member.as_slice(),
+                Member::has_same_status,
+            )
+    }
+}
+
+impl Member {
+    pub(super) fn name_or_id(&self) -> &str {
+        if self.name.is_empty() {
+            &self.id
+        } else {
+            &self.name
+        }
+    }
+
+    fn has_same_status(&self, other: &Self) -> bool {
+        self.id == other.id
+            && self.name == other.name
+            && self.learner == other.learner
+            && self.started == other.started
+            && self.leads == other.leads
+            && self.answers == other.answers
+    }
+}
+
+fn all_pairs_match<T>(left: &[T], right: &[T], is_alike: fn(&T, &T) -> bool) -> bool {
+    left.len() == right.len()
+        && left
+            .iter()
+            .zip(right)
+            .all(|(left, right)| is_alike(left, right))
+}
