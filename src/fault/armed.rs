@@ -1,7 +1,6 @@
 //! The faults of one task, from before its step until after it.
 
 use std::collections::BTreeMap;
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,264 +9,273 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::context::names;
-use super::lifecycle::{Live, Waiting};
+use super::context::{SharedContext, node_names};
+use super::lifecycle::{Lifecycle, PendingTrigger};
 use super::proxies::{Proxies, Proxy};
-use super::trigger::Watch;
-use super::{ArmError, Cause, Fault, FaultContext, Until};
-use crate::agent::{Act, AgentError, Disturb, Side};
+use super::trigger::{EventCounter, Occurrence};
+use super::{ArmError, CallDisturbance, Cause, EtcdMethod, Fault, FaultContext, Until};
+use crate::agent::{Act, Disturb, Side};
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, member_list};
-use crate::event::{FaultMoment, Judgement, Verdict};
+use crate::event::{Judgement, Verdict};
 use crate::state::Bus;
 use crate::sys::wait::timeout;
 use crate::workflow::Selector;
 
-/// Time limit for healing all faults of a task, including the restart of killed nodes.
-const HEAL: Duration = Duration::from_mins(4);
-/// Time limit of one member's answer.
-const ASK: Duration = Duration::from_secs(3);
+/// For all faults of a task, including the restart of killed nodes.
+const HEAL_TIMEOUT: Duration = Duration::from_mins(4);
+const MEMBER_LIST_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What outlasts tasks: the proxies, and faults that last until the end of the run.
+/// What outlasts tasks: the proxies, and faults that last until they are healed or the run ends.
 #[derive(Clone, Default)]
+// RENAME: FaultManager
 pub struct Faults {
     proxies: Proxies,
-    kept: Arc<tokio::sync::Mutex<Vec<Kept>>>,
+    lasting: Arc<tokio::sync::Mutex<Vec<LastingFaults>>>,
 }
 
-struct Kept {
-    armed: Armed,
-    /// For a fault that is its own task: its ID and the task's name.
-    standing: Option<(String, String)>,
+/// Faults that are still active after their task.
+enum LastingFaults {
+    /// A fault that is its own task. It gets its verdict when it is healed.
+    Standing {
+        armed: Armed,
+        id: String,
+        task_name: String,
+    },
+    /// The faults of a step, some with `until: run-end`. They already have their verdicts.
+    UntilRunEnd(Armed),
+}
+
+impl LastingFaults {
+    fn is_standing_fault(&self, fault_id: &str) -> bool {
+        matches!(self, Self::Standing { id, .. } if id == fault_id)
+    }
+
+    fn into_armed(self) -> Armed {
+        match self {
+            Self::Standing { armed, .. } | Self::UntilRunEnd(armed) => armed,
+        }
+    }
 }
 
 /// Faults that wait for their triggers or are active. [`Armed::heal`] ends them; if this is dropped, their effects remain.
+// RENAME: ArmedFaults
 pub struct Armed {
-    context: FaultContext,
+    context: SharedContext,
     all_proxies: Proxies,
     /// The proxies that this task uses, by node.
     proxies: BTreeMap<String, Arc<Proxy>>,
-    lives: JoinSet<()>,
-    count: usize,
+    lifecycles: JoinSet<()>,
+    fault_count: usize,
     verdicts: mpsc::UnboundedReceiver<Judgement>,
     step_end: CancellationToken,
     run_end: CancellationToken,
-    outlives: bool,
+    lasts_until_run_end: bool,
 }
 
 impl Faults {
-    /// Prepares the faults of the task `index`. With `watch`, kubeadm's calls to etcd are recorded even if no fault needs them.
-    /// `hard` also stops the healing.
+    /// Prepares the faults of a task. With `watch_calls`, kubeadm's calls to etcd are recorded even if no fault needs them.
+    /// `hard_stop` also stops the healing.
     ///
     /// # Errors
     /// If a selector selects nothing, or a proxy does not start; then no fault is active.
     pub async fn arm(
         &self,
-        index: usize,
+        task_index: usize,
         faults: &[Fault],
-        watch: bool,
+        watch_calls: bool,
         cluster: &Arc<Cluster>,
         events: &Bus,
-        hard: &CancellationToken,
+        hard_stop: &CancellationToken,
     ) -> Result<Armed, ArmError> {
-        let context = FaultContext::new(index, cluster.clone(), events.clone(), hard.clone());
-        let (verdict, verdicts) = mpsc::unbounded_channel();
+        let (verdict_sender, verdicts) = mpsc::unbounded_channel();
         let run_end = CancellationToken::new();
         let mut armed = Armed {
-            context,
+            context: SharedContext::new(
+                task_index,
+                cluster.clone(),
+                events.clone(),
+                hard_stop.clone(),
+            ),
             all_proxies: self.proxies.clone(),
             proxies: BTreeMap::new(),
-            lives: JoinSet::new(),
-            count: faults.len(),
+            lifecycles: JoinSet::new(),
+            fault_count: faults.len(),
             verdicts,
             step_end: run_end.child_token(),
             run_end,
-            outlives: faults.iter().any(|fault| fault.until == Until::RunEnd),
+            lasts_until_run_end: faults.iter().any(|fault| fault.until == Until::RunEnd),
         };
+
         if !faults.is_empty() {
             armed.report_health("before").await;
         }
-        match armed.prepare(faults, watch, &verdict).await {
-            Ok(lives) => {
-                for live in lives {
-                    live.report("", FaultMoment::Armed);
-                    armed.lives.spawn(live.run());
+
+        match armed
+            .prepare_faults(faults, watch_calls, &verdict_sender)
+            .await
+        {
+            Ok(lifecycles) => {
+                for lifecycle in lifecycles {
+                    lifecycle.report_armed();
+                    armed.lifecycles.spawn(lifecycle.run());
                 }
                 Ok(armed)
             }
-            Err(e) => {
-                armed.release().await;
-                Err(e)
+            Err(error) => {
+                armed.release_proxies().await;
+                Err(error)
             }
         }
     }
 
-    /// Keeps a fault that lasts until it is healed, with its ID and its task's name.
-    pub async fn keep(&self, armed: Armed, id: &str, task: &str) {
-        self.kept.lock().await.push(Kept {
+    /// Keeps a fault that is its own task active until [`Self::heal`] is called with its ID.
+    // RENAME: keep_until_healed
+    pub async fn keep(&self, armed: Armed, id: &str, task_name: &str) {
+        let standing = LastingFaults::Standing {
             armed,
-            standing: Some((id.to_owned(), task.to_owned())),
-        });
+            id: id.to_owned(),
+            task_name: task_name.to_owned(),
+        };
+        self.lasting.lock().await.push(standing);
     }
 
-    /// Ends the kept fault with this ID, and returns its verdict; `None` if it does not exist.
+    /// Ends the standing fault with this ID, and returns its verdict; `None` if it does not exist.
     pub async fn heal(&self, id: &str) -> Option<Vec<Judgement>> {
-        let mut kept = self.kept.lock().await;
-        let at = kept
-            .iter()
-            .position(|kept| kept.standing.as_ref().is_some_and(|(other, _)| other == id));
-        let Kept { armed, .. } = kept.remove(at?);
-        drop(kept);
+        let armed = {
+            let mut lasting = self.lasting.lock().await;
+            let index = lasting
+                .iter()
+                .position(|faults| faults.is_standing_fault(id))?;
+            lasting.remove(index).into_armed()
+        };
         Some(armed.heal(self).await)
     }
 
     /// Ends all remaining faults. Returns what could not be healed, and the verdicts of faults that no task has healed, each with the
     /// index and name of its task.
+    // RENAME: heal_remaining
     pub async fn end(&self) -> (Vec<String>, Vec<(usize, String, Judgement)>) {
-        let (mut left, mut judged) = (Vec::new(), Vec::new());
-        let all = std::mem::take(&mut *self.kept.lock().await);
-        for Kept {
-            mut armed,
-            standing,
-        } in all
-        {
-            if let Some((_, task)) = standing {
-                let index = armed.context.index;
-                judged.extend(
-                    armed
-                        .heal(self)
-                        .await
-                        .into_iter()
-                        .map(|judgement| (index, task.clone(), judgement)),
-                );
-            } else {
-                armed.run_end.cancel();
-                left.extend(armed.finish().await);
+        let remaining = std::mem::take(&mut *self.lasting.lock().await);
+
+        let mut leftovers = Vec::new();
+        let mut verdicts = Vec::new();
+        for faults in remaining {
+            match faults {
+                LastingFaults::Standing {
+                    armed, task_name, ..
+                } => {
+                    let task_index = armed.context.task_index;
+                    for judgement in armed.heal(self).await {
+                        verdicts.push((task_index, task_name.clone(), judgement));
+                    }
+                }
+                LastingFaults::UntilRunEnd(mut armed) => {
+                    armed.run_end.cancel();
+                    armed.wait_until_healed().await;
+                    leftovers.extend(armed.release_proxies().await);
+                }
             }
         }
-        (left, judged)
+        (leftovers, verdicts)
     }
 }
 
 impl Armed {
-    async fn prepare(
+    async fn prepare_faults(
         &mut self,
         faults: &[Fault],
-        watch: bool,
-        verdict: &mpsc::UnboundedSender<Judgement>,
-    ) -> Result<Vec<Live>, ArmError> {
-        let mut lives = Vec::new();
+        watch_calls: bool,
+        verdict_sender: &mpsc::UnboundedSender<Judgement>,
+    ) -> Result<Vec<Lifecycle>, ArmError> {
+        let mut lifecycles = Vec::new();
         for fault in faults {
-            let context = self.context.of(&fault.id);
-            let select = async |selector: Option<&Selector>| match selector {
-                Some(selector) => {
-                    context
-                        .nodes(selector)
-                        .await
-                        .map(Some)
-                        .map_err(|source| ArmError::Select {
-                            id: fault.id.clone(),
-                            source,
-                        })
-                }
-                None => Ok(None),
-            };
-            let on = &fault.on;
-            let (nodes, endpoints) = (
-                select(on.node.as_ref()).await?,
-                select(on.endpoint.as_ref()).await?,
-            );
-            let nth = on.nth.map_or(1, NonZeroU32::get);
-            let (call, calls) = mpsc::unbounded_channel();
-            let mut proxies = Vec::new();
-            let waiting = match &on.cause {
-                None => Waiting::After(Duration::ZERO),
-                Some(Cause::After(time)) => Waiting::After(time.0),
-                Some(Cause::Call(method)) => {
-                    let hold = (
-                        Act::Hold {
-                            at: on.at.unwrap_or(Side::Request),
-                        },
-                        1,
-                    );
-                    let (act, times) = fault.action.kind().1.on_calls().unwrap_or(hold);
-                    let disturb = Disturb {
-                        key: context.key(),
-                        id: fault.id.clone(),
-                        method: format!("{method:?}"),
-                        endpoints: endpoints
-                            .iter()
-                            .flatten()
-                            .map(|node| format!("{}:2379", node.address))
-                            .collect(),
-                        nth,
-                        times,
-                        act,
-                    };
-                    proxies = self.start_proxies(nodes.as_deref()).await?;
-                    let disturbed = join_all(
-                        proxies
-                            .iter()
-                            .map(|proxy| proxy.disturb(disturb.clone(), call.clone())),
-                    )
-                    .await;
-                    disturbed.into_iter().collect::<Result<(), AgentError>>()?;
-                    Waiting::Call
-                }
-                Some(cause) => {
-                    let names =
-                        nodes.map(|nodes| nodes.iter().map(|node| node.name.clone()).collect());
-                    Waiting::Event(
-                        context.events.subscribe(),
-                        Watch::new(cause.clone(), names, nth),
-                    )
-                }
-            };
-            lives.push(Live {
-                fault: fault.clone(),
-                context,
-                waiting,
-                calls,
-                proxies,
-                step_end: self.step_end.clone(),
-                run_end: self.run_end.clone(),
-                verdict: verdict.clone(),
-            });
+            lifecycles.push(self.prepare_fault(fault, verdict_sender).await?);
         }
-        if watch {
+
+        if watch_calls {
             self.start_proxies(None).await?;
         }
-        Ok(lives)
+        Ok(lifecycles)
     }
 
-    /// The proxies of the control planes among these nodes; `None` means all nodes.
+    /// Sets up the fault's trigger, so that no call or event is missed once the step starts.
+    async fn prepare_fault(
+        &mut self,
+        fault: &Fault,
+        verdict_sender: &mpsc::UnboundedSender<Judgement>,
+    ) -> Result<Lifecycle, ArmError> {
+        let context = self.context.for_fault(&fault.id);
+        let nodes = select_trigger_nodes(&context, fault.on.node.as_ref()).await?;
+        let endpoints = select_trigger_nodes(&context, fault.on.endpoint.as_ref()).await?;
+
+        let (call_sender, disturbed_calls) = mpsc::unbounded_channel();
+        let mut proxies = Vec::new();
+        let trigger = match &fault.on.cause {
+            None => PendingTrigger::Delay(Duration::ZERO),
+            Some(Cause::After(delay)) => PendingTrigger::Delay(delay.0),
+            Some(Cause::Call(method)) => {
+                let rule = proxy_rule(fault, &context, *method, &endpoints.unwrap_or_default());
+                proxies = self.start_proxies(nodes.as_deref()).await?;
+                add_rule_to_proxies(&proxies, &rule, &call_sender).await?;
+                PendingTrigger::Call
+            }
+            Some(cause @ (Cause::Event(_) | Cause::Phase(_))) => {
+                let names = nodes.as_deref().map(node_names);
+                PendingTrigger::Event {
+                    queue: self.context.events.subscribe(),
+                    counter: EventCounter::new(cause.clone(), names, fault.on.occurrence()),
+                }
+            }
+        };
+
+        Ok(Lifecycle {
+            fault: fault.clone(),
+            context,
+            trigger,
+            disturbed_calls,
+            proxies,
+            step_end: self.step_end.clone(),
+            run_end: self.run_end.clone(),
+            verdict_sender: verdict_sender.clone(),
+        })
+    }
+
+    /// Returns the proxies of the control planes among these nodes; `None` means all nodes.
     async fn start_proxies(
         &mut self,
         nodes: Option<&[Arc<Node>]>,
     ) -> Result<Vec<Arc<Proxy>>, ArmError> {
-        let mut wanted = self.control_planes();
-        wanted.retain(|node| {
-            nodes.is_none_or(|nodes| nodes.iter().any(|other| other.name == node.name))
-        });
-        let missing = wanted
+        let mut control_planes = self.control_planes();
+        if let Some(nodes) = nodes {
+            control_planes
+                .retain(|control_plane| nodes.iter().any(|node| node.name == control_plane.name));
+        }
+
+        let starts = control_planes
             .iter()
-            .filter(|node| !self.proxies.contains_key(&node.name));
-        let started =
-            join_all(missing.map(|node| self.all_proxies.start(node, &self.context.events))).await;
-        let mut failed = None;
-        for proxy in started {
-            match proxy {
-                Ok(proxy) => drop(self.proxies.insert(proxy.node.name.clone(), proxy)),
-                Err(e) => failed = Some(e),
+            .filter(|node| !self.proxies.contains_key(&node.name))
+            .map(|node| self.all_proxies.start(node, &self.context.events));
+        let results = join_all(starts).await;
+
+        // Those that did start are recorded even if another one failed, so that they are released.
+        let mut last_error = None;
+        for result in results {
+            match result {
+                Ok(proxy) => {
+                    self.proxies.insert(proxy.node.name.clone(), proxy);
+                }
+                Err(error) => last_error = Some(error),
             }
         }
-        match failed {
-            Some(e) => Err(e.into()),
-            None => Ok(wanted
-                .iter()
-                .filter_map(|node| self.proxies.get(&node.name).cloned())
-                .collect()),
+        if let Some(error) = last_error {
+            return Err(error.into());
         }
+
+        Ok(control_planes
+            .iter()
+            .filter_map(|node| self.proxies.get(&node.name).cloned())
+            .collect())
     }
 
     fn control_planes(&self) -> Vec<Arc<Node>> {
@@ -275,120 +283,201 @@ impl Armed {
     }
 
     /// Waits until a required proxy fails, and returns the reason. Ignores proxies on nodes that a fault has stopped.
+    // RENAME: wait_for_proxy_failure
     pub async fn broken(&self) -> String {
         if self.proxies.is_empty() {
             return std::future::pending().await;
         }
-        let ends = self.proxies.values().map(|proxy| {
-            Box::pin(async {
-                match proxy.end().await {
-                    Err(why) if !self.context.is_down(&proxy.node.name) => why,
-                    Ok(()) | Err(_) => std::future::pending().await,
-                }
-            })
-        });
-        select_all(ends).await.0
+
+        let failures = self
+            .proxies
+            .values()
+            .map(|proxy| Box::pin(self.wait_for_failure_of(proxy)));
+        let (reason, ..) = select_all(failures).await;
+        reason
     }
 
-    /// Ends the faults of a step, and returns their verdicts. Faults that last until the end of the run are passed to `faults`.
-    pub async fn heal(mut self, faults: &Faults) -> Vec<Judgement> {
+    async fn wait_for_failure_of(&self, proxy: &Proxy) -> String {
+        match proxy.wait_for_end().await {
+            Err(error) if !self.context.is_stopped_by_fault(&proxy.node.name) => error.to_string(),
+            Ok(()) | Err(_) => std::future::pending().await,
+        }
+    }
+
+    /// Ends the faults of a step, and returns their verdicts. Faults that last until the end of the run are passed to `manager`.
+    pub async fn heal(mut self, manager: &Faults) -> Vec<Judgement> {
         self.step_end.cancel();
-        let mut judgements = Vec::new();
-        let all = async {
-            while judgements.len() < self.count {
-                let Some(judgement) = self.verdicts.recv().await else {
-                    break;
-                };
-                judgements.push(judgement);
-            }
-        };
-        let hard = self.context.hard.clone();
-        tokio::select! {
-            _ = timeout(HEAL, all) => {}
-            () = hard.cancelled() => {}
+        let mut judgements = self.collect_verdicts().await;
+        if judgements.len() < self.fault_count {
+            judgements.push(self.judge_missing_verdicts(judgements.len()));
         }
-        if judgements.len() < self.count {
-            let wanted = format!("{} faults end", self.count);
-            let saw = format!(
-                "{} ended in time on {}",
-                judgements.len(),
-                names(&self.context.cluster.nodes)
-            );
-            judgements.push(Judgement {
-                name: "faults".into(),
-                verdict: Verdict::Inconclusive,
-                wanted,
-                saw,
-                evidence: Vec::new(),
-            });
-        }
-        if self.outlives {
-            faults.kept.lock().await.push(Kept {
-                armed: self,
-                standing: None,
-            });
+
+        if self.lasts_until_run_end {
+            manager
+                .lasting
+                .lock()
+                .await
+                .push(LastingFaults::UntilRunEnd(self));
             return judgements;
         }
-        for why in self.finish().await {
+
+        self.wait_until_healed().await;
+        for reason in self.release_proxies().await {
             self.context.events.warn(format!(
-                "the rule of a proxy for calls to etcd may still be there: {why}"
+                "the rule of a proxy for calls to etcd may still be there: {reason}"
             ));
         }
-        if self.count > 0 {
+        if self.fault_count > 0 {
             self.report_health("after").await;
         }
+
         judgements.sort_by(|a, b| a.name.cmp(&b.name));
         judgements
     }
 
-    /// Waits until all faults are healed, and stops proxies that are no longer needed. Returns what could not be stopped.
-    async fn finish(&mut self) -> Vec<String> {
-        let all = timeout(HEAL, async {
-            while self.lives.join_next().await.is_some() {}
-        });
-        let hard = self.context.hard.clone();
+    /// Returns one verdict for each fault, or fewer after the timeout or a hard stop.
+    async fn collect_verdicts(&mut self) -> Vec<Judgement> {
+        let mut judgements = Vec::new();
+        let receive_all = async {
+            while judgements.len() < self.fault_count
+                && let Some(judgement) = self.verdicts.recv().await
+            {
+                judgements.push(judgement);
+            }
+        };
+
         tokio::select! {
-            _ = all => {}
-            () = hard.cancelled() => {}
+            _ = timeout(HEAL_TIMEOUT, receive_all) => {}
+            () = self.context.hard_stop.cancelled() => {}
         }
-        self.release().await
+        judgements
     }
 
-    async fn release(&mut self) -> Vec<String> {
+    fn judge_missing_verdicts(&self, received: usize) -> Judgement {
+        let nodes = node_names(&self.context.cluster.nodes).join(", ");
+        Judgement {
+            name: "faults".into(),
+            verdict: Verdict::Inconclusive,
+            wanted: format!("{} faults end", self.fault_count),
+            saw: format!("{received} ended in time on {nodes}"),
+            evidence: Vec::new(),
+        }
+    }
+
+    async fn wait_until_healed(&mut self) {
+        let join_lifecycles = async { while self.lifecycles.join_next().await.is_some() {} };
+        tokio::select! {
+            _ = timeout(HEAL_TIMEOUT, join_lifecycles) => {}
+            () = self.context.hard_stop.cancelled() => {}
+        }
+    }
+
+    /// Stops the proxies that no other task needs. Returns a message for each that could not be stopped.
+    async fn release_proxies(&mut self) -> Vec<String> {
         let proxies = std::mem::take(&mut self.proxies);
-        let released = join_all(
+        let results = join_all(
             proxies
-                .iter()
-                .map(async |(node, proxy)| (node, self.all_proxies.release(proxy).await)),
+                .values()
+                .map(|proxy| self.all_proxies.release(proxy)),
         )
         .await;
-        let failed = released
-            .into_iter()
-            .filter(|(node, _)| !self.context.is_down(node));
-        failed
-            .filter_map(|(node, released)| Some(format!("{node}: {}", released.err()?)))
-            .collect()
+
+        let mut messages = Vec::new();
+        for (node, result) in proxies.keys().zip(results) {
+            if let Err(error) = result
+                && !self.context.is_stopped_by_fault(node)
+            {
+                messages.push(format!("{node}: {error}"));
+            }
+        }
+        messages
     }
 
     /// Reports how many members answer, so that earlier problems are not blamed on the faults.
-    async fn report_health(&self, when: &str) {
+    async fn report_health(&self, before_or_after: &str) {
         let nodes = self.control_planes();
-        let asked = join_all(nodes.iter().map(async |node| {
-            member_list(node, ASK)
-                .await
-                .is_ok()
-                .then(|| node.name.clone())
-        }));
-        let healthy: Vec<String> = asked.await.into_iter().flatten().collect();
-        let which = if healthy.is_empty() {
+        let replies = join_all(
+            nodes
+                .iter()
+                .map(|node| member_list(node, MEMBER_LIST_TIMEOUT)),
+        )
+        .await;
+        let healthy: Vec<&str> = nodes
+            .iter()
+            .zip(replies)
+            .filter(|(_, reply)| reply.is_ok())
+            .map(|(node, _)| node.name.as_str())
+            .collect();
+
+        let names = if healthy.is_empty() {
             String::new()
         } else {
             format!(": {}", healthy.join(", "))
         };
         self.context.events.note(format!(
-            "{when} the faults: {} of {} control planes have a member that answers with quorum{which}",
-            healthy.len(),
-            nodes.len()
+            "{before_or_after} the faults: {} of {} control planes have a member that answers with quorum{names}",
+            healthy.len(), nodes.len()
         ));
     }
+}
+
+/// The nodes to which a trigger is limited; `None` if it has no selector.
+async fn select_trigger_nodes(
+    context: &FaultContext,
+    selector: Option<&Selector>,
+) -> Result<Option<Vec<Arc<Node>>>, ArmError> {
+    let Some(selector) = selector else {
+        return Ok(None);
+    };
+    match context.select_nodes(selector).await {
+        Ok(nodes) => Ok(Some(nodes)),
+        Err(source) => Err(ArmError::Select {
+            id: context.id.clone(),
+            source,
+        }),
+    }
+}
+
+/// What the proxies do for a fault that is triggered by a call to one of `endpoints`, or to any member if that is empty.
+fn proxy_rule(
+    fault: &Fault,
+    context: &FaultContext,
+    method: EtcdMethod,
+    endpoints: &[Arc<Node>],
+) -> Disturb {
+    // A fault that does not disturb the call itself holds it until the fault is injected.
+    let hold = CallDisturbance {
+        action: Act::Hold {
+            at: fault.on.at.unwrap_or(Side::Request),
+        },
+        times: 1,
+    };
+    let disturbance = fault.action.inner().call_disturbance().unwrap_or(hold);
+
+    Disturb {
+        key: context.key(),
+        id: fault.id.clone(),
+        method: method.as_str().to_owned(),
+        endpoints: endpoints
+            .iter()
+            .map(|node| format!("{}:2379", node.address))
+            .collect(),
+        nth: fault.on.occurrence(),
+        times: disturbance.times,
+        act: disturbance.action,
+    }
+}
+
+async fn add_rule_to_proxies(
+    proxies: &[Arc<Proxy>],
+    rule: &Disturb,
+    listener: &mpsc::UnboundedSender<Occurrence>,
+) -> Result<(), ArmError> {
+    let requests = proxies
+        .iter()
+        .map(|proxy| proxy.add_rule(rule.clone(), listener.clone()));
+    for result in join_all(requests).await {
+        result?;
+    }
+    Ok(())
 }

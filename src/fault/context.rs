@@ -4,106 +4,88 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use sha2::{Digest, Sha256};
-use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
-use crate::agent::AgentError;
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, SelectError, select};
 use crate::state::Bus;
 use crate::sys::lock;
 use crate::workflow::Selector;
 
-/// Why the faults of a task could not be prepared; its step does not run then.
-#[derive(Debug, Error)]
-pub enum ArmError {
-    /// A selector selects nothing.
-    #[error("fault {id:?}: {source}")]
-    Select {
-        /// The fault.
-        id: String,
-        /// Why.
-        source: SelectError,
-    },
-    /// A proxy did not start.
-    #[error(transparent)]
-    Proxy(#[from] AgentError),
-}
-
-/// The environment of a fault. Clones share it.
+/// The environment of all faults of a task. Clones share it.
 #[derive(Clone)]
-pub(super) struct FaultContext {
-    /// The task, counted from 1.
-    pub(super) index: usize,
-    /// The fault's id.
-    pub(super) id: String,
+pub(super) struct SharedContext {
+    /// Counted from 1.
+    pub(super) task_index: usize,
     pub(super) cluster: Arc<Cluster>,
     pub(super) events: Bus,
     /// Healing continues until this is cancelled.
-    pub(super) hard: CancellationToken,
+    pub(super) hard_stop: CancellationToken,
     /// Nodes that a fault has stopped: losing their proxies is not a failure.
-    down: Arc<Mutex<BTreeSet<String>>>,
+    stopped_nodes: Arc<Mutex<BTreeSet<String>>>,
+}
+
+impl SharedContext {
+    pub(super) fn new(
+        task_index: usize,
+        cluster: Arc<Cluster>,
+        events: Bus,
+        hard_stop: CancellationToken,
+    ) -> Self {
+        Self {
+            task_index,
+            cluster,
+            events,
+            hard_stop,
+            stopped_nodes: Arc::default(),
+        }
+    }
+
+    pub(super) fn for_fault(&self, id: &str) -> FaultContext {
+        FaultContext {
+            id: id.to_owned(),
+            shared: self.clone(),
+        }
+    }
+
+    /// Must be called before a fault stops these nodes.
+    pub(super) fn mark_stopped_by_fault(&self, nodes: &[Arc<Node>]) {
+        lock(&self.stopped_nodes).extend(node_names(nodes));
+    }
+
+    pub(super) fn is_stopped_by_fault(&self, node: &str) -> bool {
+        lock(&self.stopped_nodes).contains(node)
+    }
+}
+
+/// The environment of one fault.
+pub(super) struct FaultContext {
+    pub(super) id: String,
+    pub(super) shared: SharedContext,
 }
 
 impl FaultContext {
-    /// For the faults of one task.
-    pub(super) fn new(
-        index: usize,
-        cluster: Arc<Cluster>,
-        events: Bus,
-        hard: CancellationToken,
-    ) -> Self {
-        Self {
-            index,
-            id: String::new(),
-            cluster,
-            events,
-            hard,
-            down: Arc::default(),
-        }
-    }
-
-    /// For one of the task's faults.
-    pub(super) fn of(&self, id: &str) -> Self {
-        Self {
-            id: id.to_owned(),
-            ..self.clone()
-        }
-    }
-
-    /// Its name in proxies, unique in the run.
+    /// The fault's name in proxies, unique in the run.
     pub(super) fn key(&self) -> String {
-        format!("{}/{}", self.index, self.id)
+        format!("{}/{}", self.shared.task_index, self.id)
     }
 
-    /// Its name for tables and files in nodes.
+    /// The fault's name for tables and files in nodes.
     pub(super) fn name_in_nodes(&self) -> String {
         name_in_nodes(&self.key())
     }
 
-    /// The nodes that a selector selects now.
-    pub(super) async fn nodes(&self, selector: &Selector) -> Result<Vec<Arc<Node>>, SelectError> {
-        select(&self.cluster, selector, false).await
-    }
-
-    /// Records that a fault will stop these nodes.
-    pub(super) fn takes_down(&self, nodes: &[Arc<Node>]) {
-        lock(&self.down).extend(nodes.iter().map(|node| node.name.clone()));
-    }
-
-    /// Has a fault stopped this node?
-    pub(super) fn is_down(&self, node: &str) -> bool {
-        lock(&self.down).contains(node)
+    /// The nodes that a selector selects now; an error if there are none.
+    pub(super) async fn select_nodes(
+        &self,
+        selector: &Selector,
+    ) -> Result<Vec<Arc<Node>>, SelectError> {
+        select(&self.shared.cluster, selector, false).await
     }
 }
 
-/// The nodes' names, joined.
-pub(super) fn names(nodes: &[Arc<Node>]) -> String {
-    nodes
-        .iter()
-        .map(|node| node.name.as_str())
-        .collect::<Vec<_>>()
-        .join(", ")
+pub(super) fn node_names(nodes: &[Arc<Node>]) -> Vec<String> {
+    nodes.iter().map(|node| node.name.clone()).collect()
 }
 
 /// Letters, digits and `_`, unique for each key.

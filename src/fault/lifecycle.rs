@@ -8,229 +8,279 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::proxies::{Proxy, Triggered};
-use super::trigger::Watch;
-use super::{Down, Fault, FaultContext, Guard, Refused, Target, Until};
+use super::proxies::Proxy;
+use super::trigger::{EventCounter, Occurrence};
+use super::{Fault, FaultContext, Guard, InjectError, NodeErrors, Target, Until};
 use crate::event::{Entry, Event, FaultMoment, Judgement, Verdict};
 use crate::state::Bus;
 use crate::sys::clock::{Stamp, human};
 
-/// What a fault waits for.
-pub(super) enum Waiting {
+/// What an armed fault waits for.
+pub(super) enum PendingTrigger {
     /// A call, reported by the proxies.
     Call,
-    /// An event.
-    Event(mpsc::UnboundedReceiver<Entry>, Watch),
-    /// A time.
-    After(Duration),
+    Event {
+        queue: mpsc::UnboundedReceiver<Entry>,
+        counter: EventCounter,
+    },
+    Delay(Duration),
 }
 
-/// An armed fault.
-pub(super) struct Live {
+impl PendingTrigger {
+    /// Never returns if the trigger cannot occur any more.
+    async fn wait(
+        &mut self,
+        calls: &mut mpsc::UnboundedReceiver<Occurrence>,
+        bus: &Bus,
+    ) -> Occurrence {
+        let occurrence = match self {
+            Self::Call => calls.recv().await,
+            Self::Event { queue, counter } => wait_for_event(queue, counter, bus).await,
+            Self::Delay(delay) => {
+                sleep(*delay).await;
+                Some(Occurrence {
+                    calling_node: None,
+                    description: format!("{} after the step's start", human(*delay)),
+                })
+            }
+        };
+
+        match occurrence {
+            Some(occurrence) => occurrence,
+            None => std::future::pending().await,
+        }
+    }
+}
+
+async fn wait_for_event(
+    queue: &mut mpsc::UnboundedReceiver<Entry>,
+    counter: &mut EventCounter,
+    bus: &Bus,
+) -> Option<Occurrence> {
+    loop {
+        let entry = queue.recv().await?;
+        if let Some(description) = bus.state(|state| counter.count(&entry.event, &state.cluster)) {
+            // a fault may last for hours, and the queue would keep every event until its end
+            queue.close();
+            return Some(Occurrence {
+                calling_node: None,
+                description,
+            });
+        }
+    }
+}
+
+/// An armed fault, with all that it needs until it is healed.
+pub(super) struct Lifecycle {
     pub(super) fault: Fault,
     pub(super) context: FaultContext,
-    pub(super) waiting: Waiting,
+    pub(super) trigger: PendingTrigger,
     /// Calls that the proxies have held or disturbed for this fault.
-    pub(super) calls: mpsc::UnboundedReceiver<Triggered>,
+    pub(super) disturbed_calls: mpsc::UnboundedReceiver<Occurrence>,
+    /// The proxies that have a rule for this fault.
     pub(super) proxies: Vec<Arc<Proxy>>,
     pub(super) step_end: CancellationToken,
     pub(super) run_end: CancellationToken,
-    /// Receives the verdict, once.
-    pub(super) verdict: mpsc::UnboundedSender<Judgement>,
+    /// Gets exactly one verdict.
+    pub(super) verdict_sender: mpsc::UnboundedSender<Judgement>,
 }
 
-impl Live {
+impl Lifecycle {
     /// Runs from the trigger to the end of the fault.
     pub(super) async fn run(mut self) {
-        let first = tokio::select! {
+        let events = &self.context.shared.events;
+        let occurrence = tokio::select! {
             biased;
-            first = triggered(&mut self.waiting, &mut self.calls, &self.context.events) => Some(first),
+            occurrence = self.trigger.wait(&mut self.disturbed_calls, events) => Some(occurrence),
             () = self.step_end.cancelled() => None,
         };
-        let Some(first) = first else {
-            self.report("", FaultMoment::NeverTriggered);
-            let left = self.lift().await;
-            let instead = if let Waiting::Event(_, watch) = &self.waiting {
-                watch.instead()
-            } else {
-                String::new()
-            };
-            self.judge(
-                Verdict::Fail,
-                format!("never triggered{instead}"),
-                left.err(),
-            );
-            return;
-        };
-        if self.fault.action.kind().1.on_calls().is_some() {
-            self.disturb_calls(first).await;
-        } else {
-            self.inject(first).await;
+
+        let disturbs_calls = self.fault.action.inner().call_disturbance().is_some();
+        match occurrence {
+            None => self.fail_as_never_triggered().await,
+            Some(first_call) if disturbs_calls => self.follow_disturbed_calls(first_call).await,
+            Some(occurrence) => self.inject(&occurrence).await,
         }
     }
 
+    async fn fail_as_never_triggered(&self) {
+        self.report(None, FaultMoment::NeverTriggered);
+        let rule_errors = self.remove_proxy_rules().await.err();
+
+        let explanation = match &self.trigger {
+            PendingTrigger::Event { counter, .. } => counter.explain_missing_trigger(),
+            PendingTrigger::Call | PendingTrigger::Delay(_) => None,
+        };
+        let outcome = match explanation {
+            Some(explanation) => format!("never triggered: {explanation}"),
+            None => "never triggered".to_owned(),
+        };
+        self.send_verdict(Verdict::Fail, outcome, rule_errors.as_ref());
+    }
+
     /// For faults that disturb calls: the proxies do it, and their reports are the proof.
-    async fn disturb_calls(&mut self, first: Triggered) {
-        let by = format!("a call of kubeadm on {}", first.node);
-        self.report(
-            &first.node,
-            FaultMoment::Done {
-                by,
-                began: Stamp::now(),
-                down: Vec::new(),
-                lasts: false,
-                interrupts: false,
-            },
-        );
-        self.injected(&first.node, &first.how);
-        let mut proofs = vec![first.how];
-        let (until, step_end, run_end) = (
+    async fn follow_disturbed_calls(&mut self, first_call: Occurrence) {
+        let node = first_call.calling_node.as_deref();
+        let started = FaultMoment::Done {
+            by: format!("a call of kubeadm on {}", node.unwrap_or_default()),
+            began: Stamp::now(),
+            down: Vec::new(),
+            lasts: false,
+            interrupts: false,
+        };
+        self.report(node, started);
+        self.report_proof(node, &first_call.description);
+
+        let fault_end = wait_for_fault_end(
             self.fault.until,
             self.step_end.clone(),
             self.run_end.clone(),
         );
-        let end = async {
-            if until == Until::RunEnd {
-                run_end.cancelled().await
-            } else {
-                over(until, &step_end).await
-            }
-        };
-        tokio::pin!(end);
-        let mut judged = false;
+        tokio::pin!(fault_end);
+        let mut proofs = vec![first_call.description];
+        let mut has_verdict = false;
         loop {
             tokio::select! {
                 biased;
-                Some(Triggered { node, how }) = self.calls.recv() => {
-                    self.injected(&node, &how);
-                    proofs.push(how);
+                Some(call) = self.disturbed_calls.recv() => {
+                    self.report_proof(call.calling_node.as_deref(), &call.description);
+                    proofs.push(call.description);
                 }
-                () = &mut end => break,
-                () = self.step_end.cancelled(), if !judged => {
-                    self.judge(Verdict::Pass, proofs.join("; "), None);
-                    judged = true;
+                () = &mut fault_end => break,
+                // the step needs its verdict although the fault goes on
+                () = self.step_end.cancelled(), if !has_verdict => {
+                    self.send_verdict(Verdict::Pass, proofs.join("; "), None);
+                    has_verdict = true;
                 }
             }
         }
-        let left = self.healed(self.lift().await);
-        if !judged {
-            self.judge(Verdict::Pass, proofs.join("; "), left);
+
+        let heal_errors = self.remove_proxy_rules().await.err();
+        self.report_healing(heal_errors.as_ref());
+        if !has_verdict {
+            self.send_verdict(Verdict::Pass, proofs.join("; "), heal_errors.as_ref());
         }
     }
 
-    /// Injects any other fault. The call that triggered it is held until then.
-    async fn inject(&mut self, first: Triggered) {
+    /// Injects a fault that does not disturb calls, proves it, and heals it at its end.
+    async fn inject(&self, trigger: &Occurrence) {
+        let node = trigger.calling_node.as_deref();
         let began = Stamp::now();
-        let injected = self.fault.action.kind().1.inject(&self.context).await;
-        let lifted = self.lift().await;
-        let guard = match injected {
+        let injection = self.fault.action.inner().inject(&self.context).await;
+        // a call that triggered the fault is held until here
+        let rule_errors = self.remove_proxy_rules().await.err();
+
+        let guard = match injection {
             Ok(guard) => guard,
-            Err(Refused::NotApplicable(why)) => {
-                self.report(&first.node, FaultMoment::NotApplicable { why: why.clone() });
-                return self.judge(
-                    Verdict::Inconclusive,
-                    format!("it does not apply here: {why}"),
-                    lifted.err(),
-                );
-            }
-            Err(Refused::Failed(why)) => {
-                self.report(&first.node, FaultMoment::Failed { why: why.clone() });
-                return self.judge(
-                    Verdict::Fail,
-                    format!("it could not be injected: {why}"),
-                    lifted.err(),
-                );
-            }
+            Err(error) => return self.report_inject_error(&error, node, rule_errors.as_ref()),
         };
-        let Down { nodes: down, lasts } = guard.down();
-        let interrupts = self
-            .fault
-            .action
-            .kind()
-            .1
-            .targets()
-            .iter()
-            .any(Target::is_process_or_network);
-        self.report(
-            &first.node,
-            FaultMoment::Done {
-                by: first.how.clone(),
-                began,
-                down,
-                lasts,
-                interrupts,
-            },
-        );
-        let mut proof = self.prove(guard.as_ref(), &first.node).await;
-        over(self.fault.until, &self.step_end).await;
-        if proof.is_none() {
-            proof = self.prove(guard.as_ref(), &first.node).await;
-        }
-        let (verdict, saw) = match proof {
+        self.report_injection(guard.as_ref(), trigger, began);
+
+        let (verdict, outcome) = match self.prove_during_step(guard.as_ref(), node).await {
             Some(proof) => (Verdict::Pass, proof),
             None => (
                 Verdict::Inconclusive,
                 "it was injected, but there is no evidence that it took effect".to_owned(),
             ),
         };
-        let outlives = self.fault.until == Until::RunEnd;
-        if outlives {
-            self.judge(verdict, saw.clone(), lifted.clone().err());
+
+        if self.fault.until == Until::RunEnd {
+            self.send_verdict(verdict, outcome, rule_errors.as_ref());
             self.run_end.cancelled().await;
-        }
-        let left = self.healed(guard.heal().await);
-        if !outlives {
-            self.judge(verdict, saw, left.or(lifted.err()));
+            let heal_errors = guard.heal().await.err();
+            self.report_healing(heal_errors.as_ref());
+        } else {
+            let heal_errors = guard.heal().await.err();
+            self.report_healing(heal_errors.as_ref());
+            self.send_verdict(verdict, outcome, heal_errors.or(rule_errors).as_ref());
         }
     }
 
-    async fn prove(&self, guard: &dyn Guard, node: &str) -> Option<String> {
+    /// Waits until the fault's time is up or the step ends. Looks for a proof before that, and again afterwards if there was none.
+    async fn prove_during_step(&self, guard: &dyn Guard, node: Option<&str>) -> Option<String> {
+        let early_proof = self.prove(guard, node).await;
+        wait_for_time_or_step_end(self.fault.until, &self.step_end).await;
+
+        match early_proof {
+            Some(proof) => Some(proof),
+            None => self.prove(guard, node).await,
+        }
+    }
+
+    async fn prove(&self, guard: &dyn Guard, node: Option<&str>) -> Option<String> {
         let proof = guard.proof().await?;
-        self.injected(node, &proof);
+        self.report_proof(node, &proof);
         Some(proof)
     }
 
-    /// Lets held calls continue.
-    async fn lift(&self) -> Result<(), String> {
+    /// Lets held calls continue, and ends the disturbance of new ones.
+    async fn remove_proxy_rules(&self) -> Result<(), NodeErrors> {
         let key = self.context.key();
-        let lifted = join_all(
-            self.proxies
-                .iter()
-                .map(async |proxy| (&proxy.node.name, proxy.lift(&key).await)),
-        )
-        .await;
-        let left: Vec<String> = lifted
-            .into_iter()
-            .filter(|(node, _)| !self.context.is_down(node))
-            .filter_map(|(_, lifted)| Some(lifted.err()?.to_string()))
-            .collect();
-        if left.is_empty() {
-            Ok(())
+        let results = join_all(self.proxies.iter().map(|proxy| proxy.remove_rule(&key))).await;
+
+        let mut errors = NodeErrors::default();
+        for (proxy, result) in self.proxies.iter().zip(results) {
+            if let Err(error) = result
+                && !self.context.shared.is_stopped_by_fault(&proxy.node.name)
+            {
+                errors.push(error);
+            }
+        }
+        errors.into_result()
+    }
+
+    pub(super) fn report_armed(&self) {
+        self.report(None, FaultMoment::Armed);
+    }
+
+    fn report_injection(&self, guard: &dyn Guard, trigger: &Occurrence, began: Stamp) {
+        let outage = guard.outage();
+        let targets = self.fault.action.inner().targets();
+        let moment = FaultMoment::Done {
+            by: trigger.description.clone(),
+            began,
+            down: outage.nodes,
+            lasts: outage.lasts_until_healed,
+            interrupts: targets.iter().any(Target::is_process_or_network),
+        };
+        self.report(trigger.calling_node.as_deref(), moment);
+    }
+
+    /// Publishes the error, and sends the verdict that follows from it.
+    fn report_inject_error(
+        &self,
+        error: &InjectError,
+        node: Option<&str>,
+        rule_errors: Option<&NodeErrors>,
+    ) {
+        if let InjectError::NotApplicable(_) = error {
+            self.report(
+                node,
+                FaultMoment::NotApplicable {
+                    why: error.to_string(),
+                },
+            );
+            self.send_verdict(
+                Verdict::Inconclusive,
+                format!("it does not apply here: {error}"),
+                rule_errors,
+            );
         } else {
-            Err(left.join("; "))
+            self.report(
+                node,
+                FaultMoment::Failed {
+                    why: error.to_string(),
+                },
+            );
+            self.send_verdict(
+                Verdict::Fail,
+                format!("it could not be injected: {error}"),
+                rule_errors,
+            );
         }
     }
 
-    /// Reports the end of the fault; returns the error if it could not be healed.
-    fn healed(&self, healed: Result<(), String>) -> Option<String> {
-        match healed {
-            Ok(()) => {
-                self.report("", FaultMoment::Healed);
-                None
-            }
-            Err(why) => {
-                self.report(
-                    "",
-                    FaultMoment::Failed {
-                        why: format!("it could not be healed: {why}"),
-                    },
-                );
-                Some(why)
-            }
-        }
-    }
-
-    fn injected(&self, node: &str, proof: &str) {
+    fn report_proof(&self, node: Option<&str>, proof: &str) {
         self.report(
             node,
             FaultMoment::Injected {
@@ -239,112 +289,90 @@ impl Live {
         );
     }
 
-    pub(super) fn report(&self, node: &str, moment: FaultMoment) {
-        let (index, id, what) = (
-            self.context.index,
-            self.fault.id.clone(),
-            self.fault.describe(),
-        );
-        self.context.events.publish(Event::Fault {
-            index,
-            id,
-            node: node.to_owned(),
-            what,
+    fn report_healing(&self, heal_errors: Option<&NodeErrors>) {
+        let moment = match heal_errors {
+            None => FaultMoment::Healed,
+            Some(errors) => FaultMoment::Failed {
+                why: format!("it could not be healed: {errors}"),
+            },
+        };
+        self.report(None, moment);
+    }
+
+    fn report(&self, node: Option<&str>, moment: FaultMoment) {
+        self.context.shared.events.publish(Event::Fault {
+            index: self.context.shared.task_index,
+            id: self.fault.id.clone(),
+            node: node.unwrap_or_default().to_owned(),
+            what: self.fault.describe(),
             moment,
         });
     }
 
-    /// Sends the verdict; a fault that could not be healed has failed.
-    fn judge(&self, verdict: Verdict, saw: String, left: Option<String>) {
-        let (verdict, saw) = match left {
-            Some(left) => (
+    /// A fault that could not be healed has failed, whatever `verdict` is.
+    fn send_verdict(&self, verdict: Verdict, outcome: String, heal_errors: Option<&NodeErrors>) {
+        let (verdict, outcome) = match heal_errors {
+            Some(errors) => (
                 Verdict::Fail,
-                format!("{saw}; it could not be healed: {left}"),
+                format!("{outcome}; it could not be healed: {errors}"),
             ),
-            None => (verdict, saw),
+            None => (verdict, outcome),
         };
-        let name = format!("fault {}", self.fault.id);
-        let _ = self.verdict.send(Judgement {
-            name,
+
+        // the task may have given up waiting for it
+        let _ = self.verdict_sender.send(Judgement {
+            name: format!("fault {}", self.fault.id),
             verdict,
             wanted: self.fault.describe(),
-            saw,
+            saw: outcome,
             evidence: Vec::new(),
         });
     }
 }
 
-/// Waits for the end of the fault or of the step.
-async fn over(until: Until, step_end: &CancellationToken) {
-    let time = async {
-        match until {
-            Until::After(span) => sleep(span.0).await,
-            Until::StepEnd | Until::RunEnd => std::future::pending().await,
-        }
-    };
-    tokio::select! {
-        () = time => {}
-        () = step_end.cancelled() => {}
+async fn wait_for_fault_end(until: Until, step_end: CancellationToken, run_end: CancellationToken) {
+    match until {
+        Until::RunEnd => run_end.cancelled().await,
+        Until::StepEnd | Until::After(_) => wait_for_time_or_step_end(until, &step_end).await,
     }
 }
 
-/// Waits for the trigger, and returns what it was; never returns if it can no longer occur.
-async fn triggered(
-    waiting: &mut Waiting,
-    calls: &mut mpsc::UnboundedReceiver<Triggered>,
-    bus: &Bus,
-) -> Triggered {
-    match waiting {
-        Waiting::Call => match calls.recv().await {
-            Some(call) => call,
-            None => std::future::pending().await,
+async fn wait_for_time_or_step_end(until: Until, step_end: &CancellationToken) {
+    match until {
+        Until::After(duration) => tokio::select! {
+            () = sleep(duration.0) => {}
+            () = step_end.cancelled() => {}
         },
-        Waiting::After(time) => {
-            sleep(*time).await;
-            Triggered {
-                node: String::new(),
-                how: format!("{} after the step's start", human(*time)),
-            }
-        }
-        Waiting::Event(events, watch) => loop {
-            let Some(event) = events.recv().await else {
-                std::future::pending().await
-            };
-            if let Some(how) = bus.state(|state| watch.apply(&event.event, &state.cluster)) {
-                // a fault may last for hours, and the queue would keep every event until its end
-                events.close();
-                return Triggered {
-                    node: String::new(),
-                    how,
-                };
-            }
-        },
+        Until::StepEnd | Until::RunEnd => step_end.cancelled().await,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::spec::Cause;
     use super::*;
+    use crate::fault::Cause;
 
     #[tokio::test]
-    async fn no_events_are_kept_for_a_fault_that_was_triggered() {
-        let events = Bus::new();
-        let mut waiting = Waiting::Event(
-            events.subscribe(),
-            Watch::new(Cause::Phase("etcd".into()), None, 1),
-        );
+    async fn no_events_are_queued_for_a_fault_that_was_triggered() {
+        let bus = Bus::new();
+        let (_, mut calls) = mpsc::unbounded_channel();
+        let mut trigger = PendingTrigger::Event {
+            queue: bus.subscribe(),
+            counter: EventCounter::new(Cause::Phase("etcd".into()), None, 1),
+        };
         let phase = Event::KubeadmPhase {
             node: "cp-1".into(),
             seen: Stamp::now(),
             phase: "etcd".into(),
         };
-        events.publish(phase.clone());
-        triggered(&mut waiting, &mut mpsc::unbounded_channel().1, &events).await;
-        events.publish(phase);
-        let Waiting::Event(kept, _) = waiting else {
-            unreachable!("it is the same")
+
+        bus.publish(phase.clone());
+        trigger.wait(&mut calls, &bus).await;
+        bus.publish(phase);
+
+        let PendingTrigger::Event { queue, .. } = trigger else {
+            unreachable!("waiting does not change the variant")
         };
-        assert!(kept.is_empty(), "{} events", kept.len());
+        assert!(queue.is_empty(), "{} events", queue.len());
     }
 }

@@ -3,13 +3,14 @@
 //! Each fault is one file in `kind/`, with one line in its table: the keys in a workflow, the checks before the run, the description, and
 //! how it is injected, proven and healed. The files here are shared by all faults.
 //!
-//! `keys` has `id`, `on`, `do` and `until`; `check` validates them before the run; `armed` manages the faults of a task, `live` a single
-//! one; `trigger` waits for events, and `proxies` in the nodes record and disturb kubeadm's calls to etcd. `guard`, `scripts` and
+//! `spec` has `id`, `on`, `do` and `until`; `check` validates them before the run; `armed` manages the faults of a task, `lifecycle` a
+//! single one; `trigger` waits for events, and `proxies` in the nodes record and disturb kubeadm's calls to etcd. `guard`, `scripts` and
 //! `processes` are helpers for the files in `kind/`.
 
 mod armed;
 mod check;
 mod context;
+mod error;
 mod guard;
 mod kind;
 mod lifecycle;
@@ -18,18 +19,21 @@ mod proxies;
 mod registry;
 mod scripts;
 mod spec;
+mod target;
 mod trigger;
 
 // used by the files in `kind/`
-use check::{Place, Target};
+use check::CheckContext;
 use context::FaultContext;
-use guard::{COMMAND, Down, Guard, Refused, all, any_proof};
-use processes::{Component, Effect, Processes, ended};
-use registry::{Kind, calls};
-use scripts::Scripts;
+use error::{InjectError, NodeErrors, NotApplicable};
+use guard::{COMMAND_TIMEOUT, Guard, Outage, heal_after_failure, join_proofs, join_results};
+use processes::{Component, Signal, SignalledProcesses};
+use registry::{CallDisturbance, FaultAction, describe_calls};
+use scripts::{ScriptFailure, Scripts};
 use spec::Until;
+use target::Target;
 
 pub use armed::{Armed, Faults};
-pub(crate) use check::{FaultPoints, check, check_standing};
-pub use context::ArmError;
-pub use spec::{Cause, EtcdCall, Fault};
+pub(crate) use check::{FaultChecker, FaultPoints};
+pub use error::ArmError;
+pub use spec::{Cause, EtcdMethod, Fault};

@@ -1,4 +1,4 @@
-//! Finds processes in nodes by name.
+//! Sends signals to processes in nodes, which it finds by name.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,8 +8,8 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
 
-use super::context::names;
-use super::{COMMAND, Down, Guard, Refused, all};
+use super::context::node_names;
+use super::{COMMAND_TIMEOUT, Guard, InjectError, NodeErrors, Outage, join_results};
 use crate::agent::AgentError;
 use crate::cluster::node::Node;
 use crate::sys::wait::{Attempt, Patience, wait};
@@ -17,7 +17,7 @@ use crate::sys::words;
 use crate::workflow::Selector;
 
 /// Prints each process named `$1` with its state, as in `12 S`, and sends it the signal `$2` if given. Zombies count as ended.
-const PROCESSES: &str = r#"for dir in /proc/[0-9]*; do
+const LIST_AND_SIGNAL: &str = r#"for dir in /proc/[0-9]*; do
   { read -r name <"$dir/comm" && read -r stat <"$dir/stat"; } 2>/dev/null || continue
   [ "$name" = "$1" ] || continue
   pid=${dir#/proc/} state=${stat##*) } state=${state%% *}
@@ -27,11 +27,10 @@ const PROCESSES: &str = r#"for dir in /proc/[0-9]*; do
 done"#;
 
 /// The kernel cuts process names to this length.
-const NAME_LENGTH: usize = 15;
+const MAX_PROCESS_NAME_LENGTH: usize = 15;
 /// How long a process may be missing during a restart: the kubelet's unit waits a second.
-const RESTART: Duration = Duration::from_secs(10);
-/// Time between two samples.
-const EVERY: Duration = Duration::from_millis(100);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 words! {
     /// What can be killed, paused and restarted.
@@ -54,13 +53,12 @@ words! {
 }
 
 impl Component {
-    /// Is it only on control planes?
-    pub(super) fn is_control_plane(self) -> bool {
+    pub(super) fn is_only_on_control_planes(self) -> bool {
         !matches!(self, Self::Node | Self::Kubeadm | Self::Kubelet)
     }
 
     /// `etcd on cp2`; for a whole node only `cp2`.
-    pub(super) fn on(self, nodes: &Selector) -> String {
+    pub(super) fn describe_on(self, nodes: &Selector) -> String {
         if self == Self::Node {
             nodes.to_string()
         } else {
@@ -69,157 +67,202 @@ impl Component {
     }
 }
 
-/// What a signal does to processes.
-pub(super) struct Effect {
-    pub(super) signal: &'static str,
-    /// How long it may take.
-    pub(super) limit: Duration,
-    /// Proves it from the PIDs that got the signal, and the processes that run now.
-    pub(super) shown: fn(&[String], &Running) -> Option<String>,
-    /// The signal that undoes it.
-    pub(super) undo: Option<&'static str>,
+/// A signal, and how to prove its effect.
+pub(super) struct Signal {
+    /// As `kill -s` takes it.
+    pub(super) name: &'static str,
+    pub(super) undone_by: Option<&'static str>,
+    pub(super) effect_timeout: Duration,
+    /// Gets the PIDs that received the signal, and the processes that run now. Returns `None` until these show the effect.
+    pub(super) describe_effect: fn(&[String], &ProcessList) -> Option<String>,
+}
+
+/// The processes of one component on one node.
+pub(super) struct ProcessList {
+    /// The letters are those of `/proc/PID/stat`.
+    state_by_pid: BTreeMap<String, String>,
+}
+
+impl ProcessList {
+    pub(super) fn pids(&self) -> Vec<String> {
+        self.state_by_pid.keys().cloned().collect()
+    }
+
+    pub(super) fn contains_any(&self, pids: &[String]) -> bool {
+        pids.iter().any(|pid| self.state_by_pid.contains_key(pid))
+    }
+
+    pub(super) fn is_paused(&self, pid: &str) -> bool {
+        self.state_by_pid.get(pid).is_some_and(|state| state == "T")
+    }
 }
 
 /// The processes of a component that received a signal.
-pub(super) struct Processes {
+pub(super) struct SignalledProcesses {
     component: Component,
-    effect: Effect,
-    /// Their PIDs by node.
-    nodes: Vec<(Arc<Node>, Vec<String>)>,
+    signal: Signal,
+    receivers: Vec<Receivers>,
 }
 
-/// PIDs and states of processes.
-pub(super) type Running = BTreeMap<String, String>;
+/// The processes on one node that received the signal; at least one.
+struct Receivers {
+    node: Arc<Node>,
+    pids: Vec<String>,
+}
 
-impl Processes {
-    /// Sends a signal to the component's process on each node. Waits for a process that is just being restarted; nothing restarts kubeadm.
-    pub(super) async fn signal(
+impl SignalledProcesses {
+    /// Sends a signal to the component's process on each node. If no node has one, waits for a process that is just being restarted.
+    pub(super) async fn send(
+        signal: Signal,
         component: Component,
-        effect: Effect,
         nodes: &[Arc<Node>],
-    ) -> Result<Self, Refused> {
-        let signal = effect.signal;
-        let patience = patience(RESTART);
-        let found = wait(component.as_str(), &patience, || async {
-            let each = all(nodes.iter().map(async |node| {
-                let running = running(node, component, signal).await?;
-                Ok::<_, AgentError>((node.clone(), running.into_keys().collect::<Vec<_>>()))
-            }));
-            let found = each.await.map(|each| {
-                each.into_iter()
-                    .filter(|(_, ids)| !ids.is_empty())
-                    .collect::<Vec<_>>()
-            });
-            match found {
-                Ok(found) if found.is_empty() && component != Component::Kubeadm => {
+    ) -> Result<Self, InjectError> {
+        // nothing restarts kubeadm
+        let may_be_restarting = component != Component::Kubeadm;
+        let patience = poll_for(RESTART_TIMEOUT);
+        let sending = wait(component.as_str(), &patience, || async {
+            match signal_on_nodes(nodes, component, signal.name).await {
+                Ok(receivers) if receivers.is_empty() && may_be_restarting => {
                     Attempt::NotYet(String::new())
                 }
-                found => Attempt::Done(found),
+                result => Attempt::Done(result),
             }
         });
-        let found = found
-            .await
-            .unwrap_or(Ok(Vec::new()))
-            .map_err(Refused::Failed)?;
-        if found.is_empty() {
-            return Err(Refused::Failed(format!(
-                "no {} runs on {}",
-                component.as_str(),
-                names(nodes)
-            )));
+        let receivers = match sending.await {
+            Ok(result) => result?,
+            Err(_timed_out) => Vec::new(),
+        };
+
+        if receivers.is_empty() {
+            return Err(InjectError::NoProcess {
+                process: component.as_str(),
+                nodes: node_names(nodes),
+            });
         }
         Ok(Self {
             component,
-            effect,
-            nodes: found,
+            signal,
+            receivers,
         })
     }
 
-    /// Waits until the effect is shown on each node.
-    async fn affected(&self) -> Option<String> {
-        let (name, Effect { limit, shown, .. }) = (self.component.as_str(), &self.effect);
-        let patience = patience(*limit);
-        let waited = wait(name, &patience, || async {
-            let each = join_all(self.nodes.iter().map(async |(node, ids)| {
-                let shown = shown(ids, &running(node, self.component, "").await.ok()?)?;
-                Some(format!(
-                    "{name} on {} (process {}) {shown}",
-                    node.name,
-                    ids.join(" and ")
-                ))
-            }));
-            match each.await.into_iter().collect::<Option<Vec<_>>>() {
-                Some(each) => Attempt::Done(each.join("; ")),
-                None => Attempt::NotYet(String::new()),
-            }
-        });
-        waited.await.ok()
+    /// `None` unless each node shows the effect of the signal.
+    async fn describe_effects(&self) -> Option<String> {
+        let effects = join_all(
+            self.receivers
+                .iter()
+                .map(|receivers| self.describe_effect_on(receivers)),
+        )
+        .await;
+        let effects_on_all_nodes: Vec<String> = effects.into_iter().collect::<Option<_>>()?;
+        Some(effects_on_all_nodes.join("; "))
     }
 
-    async fn undo(&self) -> Result<(), String> {
-        let Some(signal) = self.effect.undo else {
-            return Ok(());
-        };
-        all(self
-            .nodes
-            .iter()
-            .map(|(node, _)| running(node, self.component, signal)))
-        .await
-        .map(drop)
+    async fn describe_effect_on(&self, receivers: &Receivers) -> Option<String> {
+        let Receivers { node, pids } = receivers;
+        let running = list_and_signal(node, self.component, None).await.ok()?;
+        let effect = (self.signal.describe_effect)(pids, &running)?;
+
+        Some(format!(
+            "{} on {} (process {}) {effect}",
+            self.component.as_str(),
+            node.name,
+            pids.join(" and ")
+        ))
     }
 }
 
 #[async_trait]
-impl Guard for Processes {
-    fn down(&self) -> Down {
-        let nodes = self
-            .nodes
-            .iter()
-            .filter(|_| self.component == Component::Etcd)
-            .map(|(node, _)| node.name.clone())
-            .collect();
-        Down {
+impl Guard for SignalledProcesses {
+    fn outage(&self) -> Outage {
+        let nodes = match self.component {
+            Component::Etcd => self
+                .receivers
+                .iter()
+                .map(|receivers| receivers.node.name.clone())
+                .collect(),
+            _ => Vec::new(),
+        };
+        Outage {
             nodes,
-            lasts: self.effect.undo.is_some(),
+            lasts_until_healed: self.signal.undone_by.is_some(),
         }
     }
 
     async fn proof(&self) -> Option<String> {
-        self.affected().await
+        let patience = poll_for(self.signal.effect_timeout);
+        let proof = wait(self.component.as_str(), &patience, || async {
+            match self.describe_effects().await {
+                Some(effects) => Attempt::Done(effects),
+                None => Attempt::NotYet(String::new()),
+            }
+        });
+        proof.await.ok()
     }
 
-    async fn heal(&self) -> Result<(), String> {
-        self.undo().await
+    async fn heal(&self) -> Result<(), NodeErrors> {
+        let Some(signal) = self.signal.undone_by else {
+            return Ok(());
+        };
+
+        let requests = self
+            .receivers
+            .iter()
+            .map(|receivers| list_and_signal(&receivers.node, self.component, Some(signal)));
+        join_results(requests).await?;
+        Ok(())
     }
 }
 
-/// Have all of them ended?
-pub(super) fn ended(ids: &[String], running: &Running) -> bool {
-    !ids.iter().any(|id| running.contains_key(id))
-}
-
-fn patience(limit: Duration) -> Patience {
+fn poll_for(limit: Duration) -> Patience {
     Patience {
         limit,
-        every: EVERY,
+        every: POLL_INTERVAL,
         stop: CancellationToken::new(),
     }
 }
 
-async fn running(node: &Node, component: Component, signal: &str) -> Result<Running, AgentError> {
+/// Leaves out nodes on which the component does not run.
+async fn signal_on_nodes(
+    nodes: &[Arc<Node>],
+    component: Component,
+    signal: &str,
+) -> Result<Vec<Receivers>, NodeErrors> {
+    let requests = nodes
+        .iter()
+        .map(|node| list_and_signal(node, component, Some(signal)));
+    let process_lists = join_results(requests).await?;
+
+    let mut receivers = Vec::new();
+    for (node, processes) in nodes.iter().zip(process_lists) {
+        let pids = processes.pids();
+        if !pids.is_empty() {
+            receivers.push(Receivers {
+                node: node.clone(),
+                pids,
+            });
+        }
+    }
+    Ok(receivers)
+}
+
+/// Lists the component's processes on a node, and sends them the signal if there is one.
+async fn list_and_signal(
+    node: &Node,
+    component: Component,
+    signal: Option<&str>,
+) -> Result<ProcessList, AgentError> {
     let name = component.as_str();
-    let said = node
-        .script(
-            PROCESSES,
-            &[&name[..name.len().min(NAME_LENGTH)], signal],
-            COMMAND,
-        )
-        .await?;
-    Ok(said
+    let name_in_kernel = &name[..name.len().min(MAX_PROCESS_NAME_LENGTH)];
+    let args = [name_in_kernel, signal.unwrap_or_default()];
+    let output = node.script(LIST_AND_SIGNAL, &args, COMMAND_TIMEOUT).await?;
+
+    let state_by_pid = output
         .lines()
         .filter_map(|line| line.split_once(' '))
-        .map(|(id, state)| (id.to_owned(), state.to_owned()))
-        .collect())
+        .map(|(pid, state)| (pid.to_owned(), state.to_owned()))
+        .collect();
+    Ok(ProcessList { state_by_pid })
 }
 
 #[cfg(test)]
@@ -227,27 +270,31 @@ mod tests {
     use std::process::Command;
 
     use super::*;
+    use crate::fault::scripts::run_locally;
+
+    fn run_script(signal: &str) -> String {
+        run_locally(LIST_AND_SIGNAL, &["joinder-sleeps-", signal]).stdout
+    }
+
+    fn eventually_lists(expected: &str) -> bool {
+        (0..200).any(|_| run_script("") == expected)
+    }
 
     #[test]
     fn processes_are_found_by_the_name_that_the_kernel_keeps() {
         let dir = tempfile::tempdir().expect("a folder");
         let program = dir.path().join("joinder-sleeps-for-a-test");
         std::fs::copy("/bin/sleep", &program).expect("copied");
+
         let mut child = Command::new(&program).arg("60").spawn().expect("started");
-        let run = |signal: &str| {
-            let output = Command::new("sh")
-                .args(["-c", PROCESSES, "joinder", "joinder-sleeps-", signal])
-                .output()
-                .expect("sh");
-            String::from_utf8(output.stdout).expect("UTF-8")
-        };
-        let id = child.id();
-        let until = |state: &str| (0..200).any(|_| run("") == format!("{id} {state}\n"));
-        assert!(until("S"), "it runs");
-        run("STOP");
-        assert!(until("T"), "it is paused");
-        run("KILL");
-        assert!((0..200).any(|_| run("").is_empty()), "a zombie has ended");
+        let pid = child.id();
+        assert!(eventually_lists(&format!("{pid} S\n")), "it runs");
+
+        run_script("STOP");
+        assert!(eventually_lists(&format!("{pid} T\n")), "it is paused");
+
+        run_script("KILL");
+        assert!(eventually_lists(""), "a zombie has ended");
         child.wait().expect("ended");
     }
 }

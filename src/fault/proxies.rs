@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use thiserror::Error;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
+use super::trigger::Occurrence;
 use crate::agent::{AgentError, Call, CallResult, Disturb, Replies};
 use crate::cluster::node::Node;
 use crate::event::Event;
@@ -15,40 +17,48 @@ use crate::state::Bus;
 use crate::sys::lock;
 use crate::sys::wait::timeout;
 
-/// Time limit for starting or stopping a proxy.
-const LIMIT: Duration = Duration::from_secs(15);
-/// Time limit of one request to an agent.
-const ASK: Duration = Duration::from_secs(5);
+const START_OR_STOP_TIMEOUT: Duration = Duration::from_secs(15);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Why a proxy has not ended as planned. Its `nft` rule may still exist then.
+#[derive(Clone, Debug, Error)]
+pub(super) enum ProxyError {
+    #[error("joinder's proxy between kubeadm and etcd has ended")]
+    EndedEarly,
+    #[error("the proxy does not end")]
+    DoesNotEnd,
+    #[error("the proxy is not followed")]
+    NotFollowed,
+    /// The proxy itself has reported an error.
+    #[error("{message}")]
+    Failed { message: String },
+    #[error(transparent)]
+    Agent(Arc<AgentError>),
+}
 
 /// All proxies of a run, by node. Clones share them.
 #[derive(Clone, Default)]
 pub(super) struct Proxies(Arc<Mutex<BTreeMap<String, Slot>>>);
 
 /// The proxy of one node. Locked while it starts or stops, so that a slow node does not delay others.
-type Slot = Arc<tokio::sync::Mutex<Option<Shared>>>;
+type Slot = Arc<tokio::sync::Mutex<Option<SharedProxy>>>;
 
-struct Shared {
+struct SharedProxy {
     users: usize,
     proxy: Arc<Proxy>,
-    /// Stops when the proxy is dropped.
-    _task: JoinSet<()>,
+    /// Follows the proxy's replies, until this is dropped.
+    _follower: JoinSet<()>,
 }
 
-/// A call that triggered a fault or was disturbed by one.
-#[derive(Clone, Debug)]
-pub(super) struct Triggered {
-    pub(super) node: String,
-    pub(super) how: String,
-}
+/// Where disturbed calls are reported, by the key of their rule.
+type Listeners = Arc<Mutex<BTreeMap<String, mpsc::UnboundedSender<Occurrence>>>>;
 
-type Listeners = Arc<Mutex<BTreeMap<String, mpsc::UnboundedSender<Triggered>>>>;
-
-/// One proxy.
+/// The proxy between kubeadm and etcd on one node.
 pub(super) struct Proxy {
     pub(super) node: Arc<Node>,
     stop: CancellationToken,
-    /// How it ended: with an error if it was not stopped on purpose.
-    ended: watch::Receiver<Option<Result<(), String>>>,
+    /// `None` while it runs; an error if it was not stopped on purpose.
+    end_result: watch::Receiver<Option<Result<(), ProxyError>>>,
     listeners: Listeners,
 }
 
@@ -65,159 +75,198 @@ impl Proxies {
     ) -> Result<Arc<Proxy>, AgentError> {
         let slot = self.slot(&node.name);
         let mut slot = slot.lock().await;
-        if let Some(shared) = slot
-            .as_mut()
-            .filter(|shared| shared.proxy.ended.borrow().is_none())
+
+        if let Some(shared) = slot.as_mut()
+            && !shared.proxy.has_ended()
         {
             shared.users += 1;
             return Ok(shared.proxy.clone());
         }
-        let mut replies = node.agent().call(Call::Proxy);
-        timeout(LIMIT, replies.next())
-            .await
-            .map_err(|_| AgentError::Late {
-                node: node.name.clone(),
-                limit: LIMIT,
-            })??;
-        let (end, ended) = watch::channel(None);
-        let proxy = Arc::new(Proxy {
-            node: node.clone(),
-            stop: CancellationToken::new(),
-            ended,
-            listeners: Listeners::default(),
-        });
-        let mut task = JoinSet::new();
-        let (name, events, stop, listeners) = (
-            node.name.clone(),
-            events.clone(),
-            proxy.stop.clone(),
-            proxy.listeners.clone(),
-        );
-        task.spawn(async move {
-            let why = follow(replies, &name, &events, &stop, &listeners).await;
-            end.send_replace(Some(why));
-        });
-        *slot = Some(Shared {
-            users: 1,
-            proxy: proxy.clone(),
-            _task: task,
-        });
+
+        let shared = SharedProxy::start(node, events).await?;
+        let proxy = shared.proxy.clone();
+        *slot = Some(shared);
         Ok(proxy)
     }
 
     /// Removes a user; the proxy stops after the last one.
-    ///
-    /// # Errors
-    /// Why its `nft` rule may still exist.
-    pub(super) async fn release(&self, proxy: &Arc<Proxy>) -> Result<(), String> {
+    pub(super) async fn release(&self, proxy: &Arc<Proxy>) -> Result<(), ProxyError> {
         let slot = self.slot(&proxy.node.name);
         let mut slot = slot.lock().await;
-        let Some(shared) = slot
-            .as_mut()
-            .filter(|shared| Arc::ptr_eq(&shared.proxy, proxy))
-        else {
-            return Ok(());
+
+        let shared = match slot.as_mut() {
+            Some(shared) if Arc::ptr_eq(&shared.proxy, proxy) => shared,
+            // it has ended, and another one may have taken its place
+            _ => return Ok(()),
         };
         shared.users -= 1;
         if shared.users > 0 {
             return Ok(());
         }
-        shared.proxy.stop.cancel();
-        let ended = timeout(LIMIT, proxy.end()).await;
+
+        proxy.stop.cancel();
+        let result = timeout(START_OR_STOP_TIMEOUT, proxy.wait_for_end()).await;
         *slot = None;
-        ended.unwrap_or_else(|_| Err("the proxy does not end".into()))
+        result.unwrap_or(Err(ProxyError::DoesNotEnd))
+    }
+}
+
+impl SharedProxy {
+    /// Starts a proxy that has one user.
+    async fn start(node: &Arc<Node>, events: &Bus) -> Result<Self, AgentError> {
+        let mut replies = node.agent().call(Call::Proxy);
+        let Ok(first_reply) = timeout(START_OR_STOP_TIMEOUT, replies.next()).await else {
+            return Err(AgentError::Late {
+                node: node.name.clone(),
+                limit: START_OR_STOP_TIMEOUT,
+            });
+        };
+        first_reply?;
+
+        let (end_sender, end_result) = watch::channel(None);
+        let proxy = Arc::new(Proxy {
+            node: node.clone(),
+            stop: CancellationToken::new(),
+            end_result,
+            listeners: Listeners::default(),
+        });
+
+        let reporter = CallReporter {
+            node: node.name.clone(),
+            events: events.clone(),
+            listeners: proxy.listeners.clone(),
+            noted: Vec::new(),
+        };
+        let stop = proxy.stop.clone();
+        let mut follower = JoinSet::new();
+        follower.spawn(async move {
+            let result = reporter.follow(replies, &stop).await;
+            end_sender.send_replace(Some(result));
+        });
+
+        Ok(Self {
+            users: 1,
+            proxy,
+            _follower: follower,
+        })
     }
 }
 
 impl Proxy {
+    fn has_ended(&self) -> bool {
+        self.end_result.borrow().is_some()
+    }
+
     /// Waits until it has ended, stopped or not.
-    pub(super) async fn end(&self) -> Result<(), String> {
-        let mut ended = self.ended.clone();
-        match ended.wait_for(Option::is_some).await {
-            Ok(end) => end.clone().unwrap_or(Ok(())),
-            Err(_) => Err("the proxy is not followed".into()),
+    pub(super) async fn wait_for_end(&self) -> Result<(), ProxyError> {
+        let mut end_result = self.end_result.clone();
+        match end_result.wait_for(Option::is_some).await {
+            Ok(result) => result.clone().unwrap_or(Ok(())),
+            Err(_sender_dropped) => Err(ProxyError::NotFollowed),
         }
     }
 
-    /// Disturbs these calls from now on, and reports each to `listener`.
-    pub(super) async fn disturb(
+    /// Disturbs the rule's calls from now on, and reports each to `listener`.
+    pub(super) async fn add_rule(
         &self,
-        disturb: Disturb,
-        listener: mpsc::UnboundedSender<Triggered>,
+        rule: Disturb,
+        listener: mpsc::UnboundedSender<Occurrence>,
     ) -> Result<(), AgentError> {
-        lock(&self.listeners).insert(disturb.key.clone(), listener);
-        self.node
-            .agent()
-            .ask(Call::Disturb { disturb }, ASK)
-            .await
-            .map(drop)
+        lock(&self.listeners).insert(rule.key.clone(), listener);
+
+        let request = Call::Disturb { disturb: rule };
+        self.node.agent().ask(request, REQUEST_TIMEOUT).await?;
+        Ok(())
     }
 
     /// Lets held calls continue, and stops disturbing calls.
-    pub(super) async fn lift(&self, key: &str) -> Result<(), AgentError> {
-        // a proxy that has ended no longer disturbs calls
-        if self.ended.borrow().is_some() {
+    pub(super) async fn remove_rule(&self, key: &str) -> Result<(), AgentError> {
+        if self.has_ended() {
             return Ok(());
         }
-        self.node
-            .agent()
-            .ask(
-                Call::Lift {
-                    key: key.to_owned(),
-                },
-                ASK,
-            )
-            .await
-            .map(drop)
+
+        let request = Call::Lift {
+            key: key.to_owned(),
+        };
+        self.node.agent().ask(request, REQUEST_TIMEOUT).await?;
+        Ok(())
     }
 }
 
-/// Reports what a proxy records, until it ends.
-async fn follow(
-    mut replies: Replies,
-    node: &str,
-    events: &Bus,
-    stop: &CancellationToken,
-    listeners: &Listeners,
-) -> Result<(), String> {
-    let mut stopping = false;
-    let mut reported = Vec::new();
-    loop {
-        let said = tokio::select! {
-            said = replies.next() => said,
-            () = stop.cancelled(), if !stopping => {
-                stopping = true;
-                replies.cancel();
-                continue;
+/// Passes on what a proxy records.
+struct CallReporter {
+    node: String,
+    events: Bus,
+    listeners: Listeners,
+    /// Notes that were published. kubeadm retries many times, and each is published only once.
+    noted: Vec<String>,
+}
+
+impl CallReporter {
+    /// Runs until the proxy has ended. `stop` asks it to end.
+    async fn follow(
+        mut self,
+        mut replies: Replies,
+        stop: &CancellationToken,
+    ) -> Result<(), ProxyError> {
+        let mut is_stopping = false;
+        loop {
+            let reply = tokio::select! {
+                reply = replies.next() => reply,
+                () = stop.cancelled(), if !is_stopping => {
+                    is_stopping = true;
+                    replies.cancel();
+                    continue;
+                }
+            };
+
+            match reply {
+                Ok(CallResult::Done) if is_stopping => return Ok(()),
+                Ok(CallResult::Done) => return Err(ProxyError::EndedEarly),
+                Ok(record) => self.report(record),
+                Err(AgentError::Refused { why: message, .. }) => {
+                    return Err(ProxyError::Failed { message });
+                }
+                Err(error) => return Err(ProxyError::Agent(Arc::new(error))),
             }
-        };
-        match said {
-            Ok(CallResult::Proxied { call }) => drop(events.publish(Event::Proxied {
-                node: node.to_owned(),
-                call,
-            })),
-            Ok(CallResult::Disturbed { key, how, .. }) => {
-                let disturbed = Triggered {
-                    node: node.to_owned(),
-                    how,
-                };
-                lock(listeners).get(&key).map(|to| to.send(disturbed));
+        }
+    }
+
+    fn report(&mut self, record: CallResult) {
+        match record {
+            CallResult::Proxied { call } => {
+                self.events.publish(Event::Proxied {
+                    node: self.node.clone(),
+                    call,
+                });
             }
-            Ok(CallResult::Unproxied { endpoint, why }) => {
-                // kubeadm retries many times
-                let text = format!("{node}: kubeadm's connection to {endpoint} ended: {why}");
-                if !reported.contains(&text) {
-                    events.note(text.clone());
-                    reported.push(text);
+            CallResult::Disturbed {
+                key,
+                how: description,
+                ..
+            } => {
+                if let Some(listener) = lock(&self.listeners).get(&key) {
+                    // the fault may have ended in the meantime
+                    let _ = listener.send(Occurrence {
+                        calling_node: Some(self.node.clone()),
+                        description,
+                    });
                 }
             }
-            Ok(CallResult::Done) if stopping => return Ok(()),
-            Ok(CallResult::Done) => {
-                return Err("joinder's proxy between kubeadm and etcd has ended".into());
+            CallResult::Unproxied {
+                endpoint,
+                why: reason,
+            } => {
+                let note = format!(
+                    "{}: kubeadm's connection to {endpoint} ended: {reason}",
+                    self.node
+                );
+                if !self.noted.contains(&note) {
+                    self.events.note(note.clone());
+                    self.noted.push(note);
+                }
             }
-            Err(AgentError::Refused { why, .. }) => return Err(why),
-            Ok(_) => {}
-            Err(e) => return Err(e.to_string()),
+            _ => {}
         }
     }
 }

@@ -2,13 +2,13 @@
 
 use async_trait::async_trait;
 
-use super::{FaultContext, Guard, Place, Refused, Target};
+use super::{CheckContext, FaultContext, Guard, InjectError, Target};
 use crate::agent::Act;
 use crate::workflow::Findings;
 
 /// A fault: its type contains its keys in a workflow.
 #[async_trait]
-pub(crate) trait Kind: Send + Sync {
+pub(crate) trait FaultAction: Send + Sync {
     /// What it does: `kill etcd on cp2`.
     fn describe(&self) -> String;
 
@@ -18,10 +18,10 @@ pub(crate) trait Kind: Send + Sync {
     }
 
     /// Reports other mistakes in its keys before anything is created.
-    fn check(&self, _: &Place<'_>, _: &mut Findings<'_>) {}
+    fn check(&self, _: &CheckContext<'_>, _: &mut Findings<'_>) {}
 
     /// Does its end undo anything? Otherwise `until` is rejected.
-    fn heals(&self) -> bool {
+    fn needs_healing(&self) -> bool {
         true
     }
 
@@ -32,22 +32,29 @@ pub(crate) trait Kind: Send + Sync {
 
     /// For faults that disturb kubeadm's calls to etcd: what the proxies do, and to how many calls. Such a fault is not injected in
     /// another way.
-    fn on_calls(&self) -> Option<(Act, u32)> {
+    fn call_disturbance(&self) -> Option<CallDisturbance> {
         None
     }
 
     /// Injects it. The guard proves that it took effect, and heals it.
-    async fn inject(&self, _: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        Err(Refused::Failed("only the proxies inject it".into()))
+    async fn inject(&self, _: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        Err(InjectError::OnlyByProxies)
     }
 }
 
-/// The number of calls as text.
-pub(super) fn calls(times: u32) -> String {
-    if times == 1 {
+/// What the proxies do to kubeadm's calls, from the one that triggers the fault on.
+#[derive(Clone, Copy)]
+pub(crate) struct CallDisturbance {
+    pub(super) action: Act,
+    /// To how many calls.
+    pub(super) times: u32,
+}
+
+pub(super) fn describe_calls(count: u32) -> String {
+    if count == 1 {
         "the call".into()
     } else {
-        format!("{times} calls")
+        format!("{count} calls")
     }
 }
 
@@ -56,16 +63,21 @@ macro_rules! faults {
     ($($key:literal: $module:ident::$kind:ident,)*) => {
         /// What a fault does: exactly one of these keys.
         #[derive(Clone, Debug, PartialEq, serde::Deserialize, schemars::JsonSchema)]
-        #[allow(missing_docs, reason = "each type has its own")]
         pub enum Action {
             $(#[serde(rename = $key)] $kind($module::$kind),)*
         }
 
         impl Action {
-            /// The fault and its key.
-            pub(in crate::fault) fn kind(&self) -> (&'static str, &dyn super::registry::Kind) {
+            /// Its key in a workflow.
+            pub(in crate::fault) fn key(&self) -> &'static str {
                 match self {
-                    $(Self::$kind(kind) => ($key, kind),)*
+                    $(Self::$kind(_) => $key,)*
+                }
+            }
+
+            pub(in crate::fault) fn inner(&self) -> &dyn super::registry::FaultAction {
+                match self {
+                    $(Self::$kind(action) => action,)*
                 }
             }
         }

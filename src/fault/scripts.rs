@@ -4,8 +4,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 
-use super::{COMMAND, Down, Guard, Refused, all, any_proof};
-use crate::agent::{AgentError, Output, Pipe};
+use super::{
+    COMMAND_TIMEOUT, Guard, InjectError, NodeErrors, NotApplicable, Outage, heal_after_failure,
+    join_proofs, join_results,
+};
+use crate::agent::{AgentError, Output, Pipe, Process};
 use crate::cluster::node::Node;
 use crate::sys::wait::timeout;
 
@@ -18,116 +21,147 @@ pub(super) struct Scripts {
     pub(super) prove: &'static str,
     /// Undoes the fault, even if `inject` failed or the node has restarted since.
     pub(super) heal: &'static str,
+    pub(super) failure_means: ScriptFailure,
 }
 
-/// An injected fault.
-pub(super) struct Injected {
-    scripts: Scripts,
-    args: Vec<String>,
-    nodes: Vec<Arc<Node>>,
-    /// Nodes whose members cannot serve; set by faults that cause that.
-    pub(super) down: Down,
+/// What it means if the script `inject` fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ScriptFailure {
+    /// The fault does not apply to this node.
+    NotApplicable,
+    /// It should have been possible to inject the fault.
+    Failed,
 }
 
 impl Scripts {
-    /// Injects the fault in one node after the other. `refused` classifies the error if a script fails.
+    /// Injects the fault in one node after the other.
     pub(super) async fn inject_on(
         self,
         nodes: Vec<Arc<Node>>,
         args: Vec<String>,
-        refused: fn(String) -> Refused,
-    ) -> Result<Injected, Refused> {
-        let mut injected = Injected {
+    ) -> Result<ScriptGuard, InjectError> {
+        let mut guard = ScriptGuard {
             scripts: self,
             args,
             nodes: Vec::new(),
-            down: Down::default(),
+            outage: Outage::default(),
         };
+
         for node in nodes {
-            injected.nodes.push(node.clone());
-            if let Err(e) = injected.run(&node, self.inject).await {
-                let why = match e {
-                    AgentError::Refused { node, why } => refused(format!("{node}: {why}")),
-                    e @ (AgentError::Lost { .. } | AgentError::Late { .. }) => e.into(),
-                };
-                return Err(why.after_healing(&injected).await);
+            // first, so that the node is healed even if the script fails halfway
+            guard.nodes.push(node.clone());
+            if let Err(error) = guard.run_script(&node, self.inject).await {
+                return Err(heal_after_failure(&guard, self.classify_error(error)).await);
             }
         }
-        Ok(injected)
+        Ok(guard)
+    }
+
+    fn classify_error(self, error: AgentError) -> InjectError {
+        let script_has_failed = matches!(error, AgentError::Refused { .. });
+        if script_has_failed && self.failure_means == ScriptFailure::NotApplicable {
+            NotApplicable::Script(error).into()
+        } else {
+            error.into()
+        }
     }
 }
 
-impl Injected {
-    async fn run(&self, node: &Node, script: &str) -> Result<String, AgentError> {
-        let args: Vec<&str> = self.args.iter().map(String::as_str).collect();
-        node.script(script, &args, COMMAND).await
+/// A fault that scripts have injected.
+pub(super) struct ScriptGuard {
+    scripts: Scripts,
+    args: Vec<String>,
+    nodes: Vec<Arc<Node>>,
+    outage: Outage,
+}
+
+impl ScriptGuard {
+    pub(super) fn with_outage(self, outage: Outage) -> Self {
+        Self { outage, ..self }
+    }
+
+    fn args(&self) -> Vec<&str> {
+        self.args.iter().map(String::as_str).collect()
+    }
+
+    async fn run_script(&self, node: &Node, script: &str) -> Result<String, AgentError> {
+        node.script(script, &self.args(), COMMAND_TIMEOUT).await
     }
 }
 
 #[async_trait]
-impl Guard for Injected {
-    fn down(&self) -> Down {
-        self.down.clone()
+impl Guard for ScriptGuard {
+    fn outage(&self) -> Outage {
+        self.outage.clone()
     }
 
     async fn proof(&self) -> Option<String> {
-        let args: Vec<&str> = self.args.iter().map(String::as_str).collect();
-        any_proof(
-            self.nodes
-                .iter()
-                .map(|node| run_proof(node, self.scripts.prove, &args)),
-        )
-        .await
-    }
-
-    async fn heal(&self) -> Result<(), String> {
-        all(self
+        let args = self.args();
+        let proofs = self
             .nodes
             .iter()
-            .map(|node| self.run(node, self.scripts.heal)))
-        .await
-        .map(drop)
+            .map(|node| run_proof(node, self.scripts.prove, &args));
+        join_proofs(proofs).await
+    }
+
+    async fn heal(&self) -> Result<(), NodeErrors> {
+        let scripts = self
+            .nodes
+            .iter()
+            .map(|node| self.run_script(node, self.scripts.heal));
+        join_results(scripts).await?;
+        Ok(())
     }
 }
 
 /// Runs a script that prints a proof. Standard error is no proof: a pipeline succeeds although its first command has failed.
 pub(super) async fn run_proof(node: &Node, script: &str, args: &[&str]) -> Option<String> {
-    let argv = ["sh", "-c", script, "joinder"]
-        .into_iter()
-        .chain(args.iter().copied())
-        .map(str::to_owned);
-    let mut process = node.agent().run(argv.collect());
+    let argv = [&["sh", "-c", script, "joinder"], args].concat();
+    let mut process = node
+        .agent()
+        .run(argv.into_iter().map(str::to_owned).collect());
+    let stdout = timeout(COMMAND_TIMEOUT, read_stdout(&mut process))
+        .await
+        .ok()??;
 
-    let read_output = async {
-        let mut lines = Vec::new();
-        loop {
-            match process.next().await.ok()? {
-                Output::Line {
-                    pipe: Pipe::Out,
-                    text,
-                    ..
-                } => lines.push(text),
-                Output::Line { .. } => {}
-                Output::Exited { code, .. } => return (code == Some(0)).then(|| lines.join("\n")),
-            }
-        }
-    };
-    let output = timeout(COMMAND, read_output).await.ok()??;
-
-    let proof = output.trim();
-    (!proof.is_empty()).then(|| format!("{}: {proof}", node.name))
+    match stdout.trim() {
+        "" => None,
+        proof => Some(format!("{}: {proof}", node.name)),
+    }
 }
 
-/// Runs a script locally; returns its exit code and output.
+/// `None` unless the process succeeds.
+async fn read_stdout(process: &mut Process) -> Option<String> {
+    let mut lines = Vec::new();
+    loop {
+        match process.next().await.ok()? {
+            Output::Line {
+                pipe: Pipe::Out,
+                text,
+                ..
+            } => lines.push(text),
+            Output::Line { .. } => {}
+            Output::Exited { code: Some(0), .. } => return Some(lines.join("\n")),
+            Output::Exited { .. } => return None,
+        }
+    }
+}
+
 #[cfg(test)]
-pub(super) fn run_here(script: &str, args: &[&str]) -> (Option<i32>, String) {
+pub(super) struct LocalOutput {
+    pub(super) exit_code: Option<i32>,
+    pub(super) stdout: String,
+}
+
+#[cfg(test)]
+pub(super) fn run_locally(script: &str, args: &[&str]) -> LocalOutput {
     let output = std::process::Command::new("sh")
         .args(["-c", script, "joinder"])
         .args(args)
         .output()
         .expect("sh");
-    (
-        output.status.code(),
-        String::from_utf8(output.stdout).expect("UTF-8"),
-    )
+    LocalOutput {
+        exit_code: output.status.code(),
+        stdout: String::from_utf8(output.stdout).expect("UTF-8"),
+    }
 }

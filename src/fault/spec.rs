@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
+use thiserror::Error;
 
 use super::kind::Action;
 use crate::agent::Side;
@@ -31,12 +32,14 @@ pub struct Fault {
 impl Fault {
     /// What it does and when, in one line.
     pub fn describe(&self) -> String {
+        let action = self.action.inner().describe();
+        let trigger = self.on.describe();
         let until = match self.until {
             Until::StepEnd => String::new(),
             Until::RunEnd => ", until the run ends".into(),
-            Until::After(time) => format!(", for {time}"),
+            Until::After(duration) => format!(", for {duration}"),
         };
-        format!("{}{}{until}", self.action.kind().1.describe(), self.on)
+        format!("{action}{trigger}{until}")
     }
 }
 
@@ -62,11 +65,13 @@ pub struct Trigger {
 /// An event that triggers a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[schemars(rename = "Cause")]
+// RENAME: TriggerCause
 pub enum Cause {
     /// A call of kubeadm to etcd.
-    Call(EtcdCall),
+    Call(EtcdMethod),
     /// Something that was observed.
-    Event(Observed),
+    Event(TriggerEvent),
     /// kubeadm enters this phase, as its output names it in brackets: `preflight`, `certs`, `kubelet-start`. `etcd` comes after
     /// `MemberAdd`.
     Phase(String),
@@ -74,37 +79,50 @@ pub enum Cause {
     After(Span),
 }
 
-impl fmt::Display for Trigger {
-    /// With a blank before it.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes = |word: &str, nodes: &Option<Selector>| {
-            nodes
-                .as_ref()
-                .map(|nodes| format!(" {word} {nodes}"))
-                .unwrap_or_default()
+impl Trigger {
+    /// Which occurrence on a node triggers the fault, counted from 1.
+    pub(super) fn occurrence(&self) -> u32 {
+        self.nth.map_or(1, NonZeroU32::get)
+    }
+
+    /// A clause to append to the description of the action; it begins with a blank.
+    fn describe(&self) -> String {
+        let on_nodes = match &self.node {
+            Some(nodes) => format!(" on {nodes}"),
+            None => String::new(),
         };
-        let (on, to) = (nodes("on", &self.node), nodes("to", &self.endpoint));
-        match &self.cause {
-            None => Ok(()),
-            Some(Cause::After(time)) => write!(f, " {time} after the step's start"),
-            Some(Cause::Call(call)) => write!(f, " when kubeadm{on} calls {call:?}{to}"),
-            Some(Cause::Event(event)) => write!(f, " when {}{on}", event.words()),
-            Some(Cause::Phase(phase)) => write!(f, " when kubeadm{on} enters phase {phase}"),
-        }?;
-        if let Some(nth) = self.nth {
-            write!(f, ", occurrence {nth}")?;
-        }
-        match self.at {
-            None => Ok(()),
-            Some(Side::Request) => f.write_str(", before etcd sees the call"),
-            Some(Side::Answer) => f.write_str(", when etcd has answered"),
-        }
+        let to_members = match &self.endpoint {
+            Some(nodes) => format!(" to {nodes}"),
+            None => String::new(),
+        };
+
+        let cause = match &self.cause {
+            None => String::new(),
+            Some(Cause::After(delay)) => format!(" {delay} after the step's start"),
+            Some(Cause::Call(method)) => format!(
+                " when kubeadm{on_nodes} calls {}{to_members}",
+                method.as_str()
+            ),
+            Some(Cause::Event(event)) => format!(" when {}{on_nodes}", event.description()),
+            Some(Cause::Phase(phase)) => format!(" when kubeadm{on_nodes} enters phase {phase}"),
+        };
+        let occurrence = match self.nth {
+            Some(nth) => format!(", occurrence {nth}"),
+            None => String::new(),
+        };
+        let stage = match self.at {
+            None => "",
+            Some(Side::Request) => ", before etcd sees the call",
+            Some(Side::Answer) => ", when etcd has answered",
+        };
+        format!("{cause}{occurrence}{stage}")
     }
 }
 
 /// A call to etcd, by its name in etcd's API, which `Debug` prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-pub enum EtcdCall {
+#[schemars(rename = "EtcdCall")]
+pub enum EtcdMethod {
     /// `MemberAdd`, as a learner or not.
     MemberAdd,
     /// `MemberList`.
@@ -119,8 +137,7 @@ pub enum EtcdCall {
     Status,
 }
 
-impl EtcdCall {
-    /// All of them.
+impl EtcdMethod {
     pub(crate) const ALL: &[Self] = &[
         Self::MemberAdd,
         Self::MemberList,
@@ -129,12 +146,25 @@ impl EtcdCall {
         Self::MemberUpdate,
         Self::Status,
     ];
+
+    /// The name in etcd's gRPC API, by which the proxies recognize a call.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::MemberAdd => "MemberAdd",
+            Self::MemberList => "MemberList",
+            Self::MemberPromote => "MemberPromote",
+            Self::MemberRemove => "MemberRemove",
+            Self::MemberUpdate => "MemberUpdate",
+            Self::Status => "Status",
+        }
+    }
 }
 
 /// A moment that is observed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum Observed {
+#[schemars(rename = "Observed")]
+pub enum TriggerEvent {
     /// A learner is in the member list.
     LearnerAnnounced,
     /// A member has started.
@@ -147,8 +177,8 @@ pub enum Observed {
     LeaderChanged,
 }
 
-impl Observed {
-    fn words(self) -> &'static str {
+impl TriggerEvent {
+    fn description(self) -> &'static str {
         match self {
             Self::LearnerAnnounced => "a learner is announced",
             Self::MemberStarted => "a member has started",
@@ -181,16 +211,23 @@ impl fmt::Display for Until {
     }
 }
 
+#[derive(Debug, Error)]
+#[error("expected step-end, run-end or a duration: {duration_error}")]
+pub struct ParseUntilError {
+    duration_error: <Span as FromStr>::Err,
+}
+
 impl FromStr for Until {
-    type Err = String;
-    fn from_str(text: &str) -> Result<Self, String> {
+    type Err = ParseUntilError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
         match text {
             "step-end" => Ok(Self::StepEnd),
             "run-end" => Ok(Self::RunEnd),
-            other => other
-                .parse()
-                .map(Self::After)
-                .map_err(|why| format!("expected step-end, run-end or a duration: {why}")),
+            duration => match duration.parse() {
+                Ok(duration) => Ok(Self::After(duration)),
+                Err(duration_error) => Err(ParseUntilError { duration_error }),
+            },
         }
     }
 }

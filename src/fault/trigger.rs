@@ -2,116 +2,164 @@
 
 use std::collections::BTreeMap;
 
-use super::spec::{Cause, Observed};
+use super::spec::{Cause, TriggerEvent};
 use crate::event::{Event, MemberId, Moment};
 use crate::state::ClusterState;
 
-/// Counts the events that a fault waits for.
-#[derive(Debug)]
-pub(super) struct Watch {
-    what: Cause,
-    /// The nodes that count; `None` means any.
-    nodes: Option<Vec<String>>,
-    nth: u32,
-    seen: BTreeMap<String, u32>,
-    leader: Option<MemberId>,
-    /// kubeadm's phases on any node, in order.
-    phases: Vec<String>,
+/// Something that triggered a fault, or a call that a fault disturbed.
+#[derive(Clone, Debug)]
+pub(super) struct Occurrence {
+    /// The node whose kubeadm made the call; `None` if it is not a call.
+    pub(super) calling_node: Option<String>,
+    pub(super) description: String,
 }
 
-impl Watch {
-    /// For the `nth` occurrence on one node.
-    pub(super) fn new(what: Cause, nodes: Option<Vec<String>>, nth: u32) -> Self {
+/// Counts the events that a fault waits for.
+#[derive(Debug)]
+pub(super) struct EventCounter {
+    cause: Cause,
+    /// The nodes that count; `None` means any.
+    nodes: Option<Vec<String>>,
+    /// The count on one node that triggers the fault.
+    nth: u32,
+    count_by_node: BTreeMap<String, u32>,
+    last_leader: Option<MemberId>,
+    /// kubeadm's phases on any node, in order.
+    entered_phases: Vec<String>,
+}
+
+/// An event of the kind that a fault waits for.
+struct MatchingEvent {
+    node: String,
+    description: String,
+}
+
+impl EventCounter {
+    pub(super) fn new(cause: Cause, nodes: Option<Vec<String>>, nth: u32) -> Self {
         Self {
-            what,
+            cause,
             nodes,
             nth,
-            seen: BTreeMap::new(),
-            leader: None,
-            phases: Vec::new(),
+            count_by_node: BTreeMap::new(),
+            last_leader: None,
+            entered_phases: Vec::new(),
         }
     }
 
-    /// What was seen instead, if the fault was never triggered.
-    pub(super) fn instead(&self) -> String {
-        let counts: Vec<String> = self
-            .seen
-            .iter()
-            .map(|(node, n)| format!("{n} on {node}"))
-            .collect();
-        match &self.what {
-            _ if !counts.is_empty() => format!(
-                ": it waited for occurrence {}, but there were only {}",
+    /// What happened instead, if the fault was never triggered.
+    pub(super) fn explain_missing_trigger(&self) -> Option<String> {
+        if !self.count_by_node.is_empty() {
+            let counts: Vec<String> = self
+                .count_by_node
+                .iter()
+                .map(|(node, count)| format!("{count} on {node}"))
+                .collect();
+            return Some(format!(
+                "it waited for occurrence {}, but there were only {}",
                 self.nth,
                 counts.join(", ")
-            ),
-            Cause::Phase(_) if self.phases.is_empty() => ": no phase of kubeadm was seen".into(),
-            Cause::Phase(wanted) => format!(
-                ": there was no phase {wanted}, but {}",
-                self.phases.join(", ")
-            ),
-            _ => String::new(),
+            ));
+        }
+
+        match &self.cause {
+            Cause::Phase(_) if self.entered_phases.is_empty() => {
+                Some("no phase of kubeadm was seen".into())
+            }
+            Cause::Phase(phase) => Some(format!(
+                "there was no phase {phase}, but {}",
+                self.entered_phases.join(", ")
+            )),
+            _ => None,
         }
     }
 
     /// Counts an event. Returns a description if it triggers the fault.
-    pub(super) fn apply(&mut self, event: &Event, cluster: &ClusterState) -> Option<String> {
+    pub(super) fn count(&mut self, event: &Event, cluster: &ClusterState) -> Option<String> {
         if let Event::KubeadmPhase { phase, .. } = event
-            && !self.phases.contains(phase)
+            && !self.entered_phases.contains(phase)
         {
-            self.phases.push(phase.clone());
+            self.entered_phases.push(phase.clone());
         }
-        let (node, words) = self.occurrence(event, cluster)?;
-        if self
-            .nodes
-            .as_ref()
-            .is_some_and(|nodes| !nodes.contains(&node))
+
+        let MatchingEvent { node, description } = self.match_event(event, cluster)?;
+        if let Some(nodes) = &self.nodes
+            && !nodes.contains(&node)
         {
             return None;
         }
-        let seen = self.seen.entry(node).or_default();
-        *seen += 1;
-        (*seen == self.nth).then_some(words)
+
+        let count = self.count_by_node.entry(node).or_default();
+        *count += 1;
+        if *count == self.nth {
+            Some(description)
+        } else {
+            None
+        }
     }
 
-    /// The event's node and description, if the fault waits for such an event.
-    fn occurrence(&mut self, event: &Event, cluster: &ClusterState) -> Option<(String, String)> {
-        let node_of = |id| {
-            cluster
-                .lives
-                .get(id)
-                .and_then(|life| life.node.clone())
-                .unwrap_or_default()
-        };
-        match (&self.what, event) {
-            (Cause::Event(Observed::LeaderChanged), Event::Etcd { .. }) => {
-                let leader = cluster
-                    .terms
-                    .iter()
-                    .rev()
-                    .map(|term| term.leader)
-                    .find(|leader| *leader != MemberId(0))?;
-                let before = self.leader.replace(leader)?;
-                let node = node_of(&leader);
-                (before != leader).then(|| (node.clone(), format!("{node} leads")))
+    fn match_event(&mut self, event: &Event, cluster: &ClusterState) -> Option<MatchingEvent> {
+        match (&self.cause, event) {
+            (Cause::Event(TriggerEvent::LeaderChanged), Event::Etcd { .. }) => {
+                self.detect_leader_change(cluster)
             }
-            (Cause::Event(wanted), Event::Member { id, moment, .. }) => {
-                let words = match (wanted, moment) {
-                    (Observed::LearnerAnnounced, Moment::Announced) => "the learner",
-                    (Observed::MemberStarted, Moment::Started) => "the start of the member",
-                    (Observed::LearnerPromoted, Moment::Promoted) => "the promotion",
-                    (Observed::MemberRemoved, Moment::Removed) => "the removal of the member",
+            (Cause::Event(expected), Event::Member { id, moment, .. }) => {
+                let subject = match (expected, moment) {
+                    (TriggerEvent::LearnerAnnounced, Moment::Announced) => "the learner",
+                    (TriggerEvent::MemberStarted, Moment::Started) => "the start of the member",
+                    (TriggerEvent::LearnerPromoted, Moment::Promoted) => "the promotion",
+                    (TriggerEvent::MemberRemoved, Moment::Removed) => "the removal of the member",
                     _ => return None,
                 };
-                let node = node_of(id);
-                Some((node.clone(), format!("{words} of {node}")))
+                let node = node_of_member(cluster, *id);
+                Some(MatchingEvent {
+                    description: format!("{subject} of {node}"),
+                    node,
+                })
             }
-            (Cause::Phase(wanted), Event::KubeadmPhase { node, phase, .. }) if phase == wanted => {
-                Some((node.clone(), format!("phase {phase} on {node}")))
+            (Cause::Phase(expected), Event::KubeadmPhase { node, phase, .. })
+                if phase == expected =>
+            {
+                Some(MatchingEvent {
+                    node: node.clone(),
+                    description: format!("phase {phase} on {node}"),
+                })
             }
             _ => None,
         }
     }
+
+    /// The first leader that is observed is no change.
+    fn detect_leader_change(&mut self, cluster: &ClusterState) -> Option<MatchingEvent> {
+        let leader = latest_leader(cluster)?;
+        let previous_leader = self.last_leader.replace(leader)?;
+        if leader == previous_leader {
+            return None;
+        }
+
+        let node = node_of_member(cluster, leader);
+        Some(MatchingEvent {
+            description: format!("{node} leads"),
+            node,
+        })
+    }
+}
+
+/// The leader of the latest term that has one; etcd reports ID 0 for none.
+fn latest_leader(cluster: &ClusterState) -> Option<MemberId> {
+    cluster
+        .terms
+        .iter()
+        .rev()
+        .map(|term| term.leader)
+        .find(|leader| *leader != MemberId(0))
+}
+
+/// Empty if the member's node is not known.
+fn node_of_member(cluster: &ClusterState, id: MemberId) -> String {
+    let history = cluster.lives.get(&id);
+    history
+        .and_then(|history| history.node.clone())
+        .unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -123,60 +171,70 @@ mod tests {
 
     #[test]
     fn occurrences_are_counted_on_each_node() {
-        let mut watch = Watch::new(Cause::Phase("etcd".into()), None, 2);
-        let seen = [
+        let mut counter = EventCounter::new(Cause::Phase("etcd".into()), None, 2);
+        let phases = [
             ("cp-1", "etcd"),
             ("cp-2", "etcd"),
             ("cp-2", "certs"),
             ("cp-2", "etcd"),
             ("cp-2", "etcd"),
         ];
-        let triggered = seen.map(|(node, phase)| {
+
+        let triggered = phases.map(|(node, phase)| {
             let event = Event::KubeadmPhase {
                 node: node.into(),
                 seen: Stamp::now(),
                 phase: phase.into(),
             };
-            watch.apply(&event, &ClusterState::default()).is_some()
+            counter.count(&event, &ClusterState::default()).is_some()
         });
         assert_eq!(triggered, [false, false, false, true, false]);
     }
 
-    #[test]
-    fn a_leader_changes_when_another_member_leads_than_before() {
-        let (bus, mut watch) = (
-            Bus::new(),
-            Watch::new(Cause::Event(Observed::LeaderChanged), None, 1),
-        );
+    /// A sample of cp-1 in a cluster of cp-1 and cp-2.
+    fn sample_event(leader: u64, term: u64) -> Event {
         let members = [1, 2].map(|id| Member {
             id: MemberId(id),
             name: format!("cp-{id}"),
             ..Member::default()
         });
-        let mut hear = |leader, term| {
-            let status = MemberStatus {
-                id: MemberId(1),
-                leader: MemberId(leader),
-                term,
-                ..Default::default()
-            };
-            let (seen, members) = (Stamp::now(), Some(members.to_vec()));
-            let event = Event::Etcd {
-                node: "cp-1".into(),
-                sample: EtcdSample {
-                    seen,
-                    members,
-                    status: Some(status),
-                    error: None,
-                    gap_ms: None,
-                    looks: 1,
-                    missed: 0,
-                },
-            };
-            bus.publish(event.clone());
-            bus.state(|state| watch.apply(&event, &state.cluster))
+        let status = MemberStatus {
+            id: MemberId(1),
+            leader: MemberId(leader),
+            term,
+            ..Default::default()
         };
-        assert_eq!([hear(1, 2), hear(0, 3), hear(1, 4)], [None, None, None]);
-        assert_eq!(hear(2, 5).as_deref(), Some("cp-2 leads"));
+
+        Event::Etcd {
+            node: "cp-1".into(),
+            sample: EtcdSample {
+                seen: Stamp::now(),
+                members: Some(members.to_vec()),
+                status: Some(status),
+                error: None,
+                gap_ms: None,
+                looks: 1,
+                missed: 0,
+            },
+        }
+    }
+
+    fn publish_and_count(bus: &Bus, counter: &mut EventCounter, event: &Event) -> Option<String> {
+        bus.publish(event.clone());
+        bus.state(|state| counter.count(event, &state.cluster))
+    }
+
+    #[test]
+    fn a_leader_changes_when_another_member_leads_than_before() {
+        let bus = Bus::new();
+        let mut counter = EventCounter::new(Cause::Event(TriggerEvent::LeaderChanged), None, 1);
+
+        for (leader, term) in [(1, 2), (0, 3), (1, 4)] {
+            let trigger = publish_and_count(&bus, &mut counter, &sample_event(leader, term));
+            assert_eq!(trigger, None);
+        }
+
+        let trigger = publish_and_count(&bus, &mut counter, &sample_event(2, 5));
+        assert_eq!(trigger.as_deref(), Some("cp-2 leads"));
     }
 }

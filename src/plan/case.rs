@@ -1,13 +1,12 @@
 //! Makes a plan from the YAML tree of one case.
 
 use std::collections::BTreeMap;
-use std::path::Path as File;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Language, Plan, Step, Task, check, client_load, etcd_only};
-use crate::cluster::{PodRanges, PodSubnetError, Topology, TopologyError};
+use super::{Language, Plan, Step, Task, check, client_load, etcd_only, known_bad};
+use crate::cluster::{PodRanges, PodSubnetError, Topology};
 use crate::expect::KnownBad;
 use crate::image::ImageError;
 use crate::image::version::{Version, VersionRequest};
@@ -51,198 +50,217 @@ pub struct Workflow {
 }
 
 /// The name of a case, and inputs that are not in its YAML.
-pub(super) struct Given<'a> {
-    /// The file.
-    pub(super) file: &'a File,
-    /// The case's matrix values.
-    pub(super) choice: &'a [(String, String)],
-    /// Replaces the cluster's name.
-    pub(super) name: Option<&'a str>,
+pub(super) struct CaseInputs<'a> {
+    pub(super) file: &'a std::path::Path,
+    pub(super) matrix_values: &'a [(String, String)],
+    /// Replaces the name in the file.
+    pub(super) cluster_name: Option<&'a str>,
     /// The file's environment for `cmd` tasks.
     pub(super) env: Vec<(String, String)>,
+    /// False if an error has removed something from the tree that the tasks could need.
+    pub(super) is_tree_complete: bool,
 }
 
-/// Plans one case; errors go to `problems`. `whole`: nothing that the tasks could need is missing from the tree because of an error.
-/// Returns the plan, if it could be made, and whether the tasks were not checked against each other because some have errors.
-pub(super) fn plan(
+impl CaseInputs<'_> {
+    /// The file's name without extension, then the matrix values.
+    fn case_name(&self) -> String {
+        let stem = self.file.file_stem().unwrap_or_default();
+        let mut words = vec![stem.to_string_lossy().into_owned()];
+        for (axis, value) in self.matrix_values {
+            words.push(format!("{axis}={value}"));
+        }
+        words.join(" ")
+    }
+}
+
+/// Why a case has no plan. The errors behind it are among the problems.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum NoPlan {
+    /// The tree is not a workflow at all.
+    Unreadable,
+    /// Errors kept the tasks from being checked against each other.
+    TasksUnchecked,
+}
+
+/// Plans one case. Errors go to `problems`; there can be some even if a plan is returned.
+pub(super) fn plan_case(
     root: &Node,
-    whole: bool,
-    given: Given<'_>,
+    inputs: CaseInputs<'_>,
     problems: &mut Vec<Problem>,
-) -> (Option<Plan>, bool) {
-    let read = decode::<Workflow>(root, problems);
-    let Some(mut case) = read.value else {
-        return (None, false);
-    };
+) -> Result<Plan, NoPlan> {
+    let decoded = decode::<Workflow>(root, problems);
+    let mut workflow = decoded.value.ok_or(NoPlan::Unreadable)?;
     let mut findings = Findings::new(root, problems);
-    let topology = topology(&case.cluster, given.name, &mut findings);
-    texts(&case.cluster, &mut findings);
-    etcd_only::ignored_settings(&case.cluster, &mut findings);
-    client_load::check(&case.load, &mut findings);
+
+    let topology = plan_topology(&workflow.cluster, inputs.cluster_name, &mut findings);
+    check_cluster_texts(&workflow.cluster, &mut findings);
+    etcd_only::check_ignored_settings(&workflow.cluster, &mut findings);
+    client_load::check_load(&workflow.load, &mut findings);
+
     // what a task seems to lack may have been left out because of an error
-    if !whole || !read.whole {
-        return (None, true);
+    if !inputs.is_tree_complete || !decoded.whole {
+        return Err(NoPlan::TasksUnchecked);
     }
-    let path = Path::default().key("tasks");
-    if case.tasks.is_empty() {
-        findings.wrong(&path, "the workflow has no tasks");
+
+    let tasks_path = Path::default().key("tasks");
+    if workflow.tasks.is_empty() {
+        findings.wrong(&tasks_path, "the workflow has no tasks");
     }
-    number(
-        &mut case.tasks,
-        &path,
-        &mut 0,
-        &mut BTreeMap::new(),
-        &mut findings,
-    );
-    let Some(topology) = topology else {
-        return (None, true);
-    };
-    check::known_bad(&case.known_bad, &case.tasks, &mut findings);
-    check::tasks(
-        &case.tasks,
+    TaskNumbering::default().number_tasks(&mut workflow.tasks, &tasks_path, &mut findings);
+
+    let topology = topology.ok_or(NoPlan::TasksUnchecked)?;
+    known_bad::check_entries(&workflow.known_bad, &workflow.tasks, &mut findings);
+    check::check_tasks(
+        &workflow.tasks,
         &topology,
-        &case.cluster,
-        &case.load,
+        &workflow.cluster,
+        &workflow.load,
         &mut findings,
     );
-    let stem = given.file.file_stem().unwrap_or_default().to_string_lossy();
-    let choice = given
-        .choice
-        .iter()
-        .fold(String::new(), |text, (name, value)| {
-            format!("{text} {name}={value}")
-        });
+
     let plan = Plan {
         workflow: root.json(&["vars", "env"]),
         language: Language::V2,
-        file: given.file.display().to_string(),
-        case: format!("{stem}{choice}"),
-        choice: given.choice.to_vec(),
-        summary: case.summary,
-        env: given.env,
-        cluster: case.cluster,
+        file: inputs.file.display().to_string(),
+        case: inputs.case_name(),
+        choice: inputs.matrix_values.to_vec(),
+        summary: workflow.summary,
+        env: inputs.env,
+        cluster: workflow.cluster,
         topology,
-        load: case.load,
-        known_bad: case.known_bad,
-        invariants: case.invariants,
-        tasks: case.tasks,
+        load: workflow.load,
+        known_bad: workflow.known_bad,
+        invariants: workflow.invariants,
+        tasks: workflow.tasks,
     };
-    if let Some(Ok(version)) = plan
-        .cluster
-        .kubernetes
-        .as_deref()
-        .map(VersionRequest::parse)
-        && let Err(why) = plan.supported_by(&version.oldest(), None)
-    {
-        findings.wrong(&Path::default().key("cluster").key("kubernetes"), why);
-    }
-    (Some(plan), false)
+    check_supported_by_kubernetes(&plan, &mut findings);
+    Ok(plan)
 }
 
-/// Numbers the tasks (those of a group after it) and checks their names. A name that an imported file repeats gets a number.
-fn number(
-    tasks: &mut [Task],
-    list: &Path,
-    last: &mut usize,
-    names: &mut BTreeMap<String, usize>,
-    findings: &mut Findings<'_>,
-) {
-    for (at, task) in tasks.iter_mut().enumerate() {
-        let path = list.index(at);
-        *last += 1;
-        task.index = *last;
-        if task.name.trim().is_empty() {
+/// Gives tasks their indexes and unique names.
+#[derive(Default)]
+struct TaskNumbering {
+    last_index: usize,
+    /// The names so far, each with the last number that a repetition of it has got.
+    names: BTreeMap<String, usize>,
+}
+
+impl TaskNumbering {
+    /// The tasks of a group are numbered after it.
+    fn number_tasks(&mut self, tasks: &mut [Task], list_path: &Path, findings: &mut Findings<'_>) {
+        for (position, task) in tasks.iter_mut().enumerate() {
+            let path = list_path.index(position);
+            self.last_index += 1;
+            task.index = self.last_index;
+            self.register_name(&mut task.name, &path, findings);
+
+            if let Step::Group(group) = &mut task.step {
+                self.number_tasks(&mut group.tasks, &path.key("group").key("tasks"), findings);
+            }
+        }
+    }
+
+    /// Checks a task's name. One that an imported file repeats gets a number.
+    fn register_name(&mut self, name: &mut String, task_path: &Path, findings: &mut Findings<'_>) {
+        let name_path = task_path.key("name");
+        if name.trim().is_empty() {
             findings.wrong_with(
-                &path,
+                task_path,
                 "this task has no name",
                 "add `name: …`, which logs and reports show",
             );
-        } else if task.name.contains(char::is_control) {
+        } else if name.contains(char::is_control) {
             findings.wrong(
-                &path.key("name"),
-                format!(
-                    "the name {:?} contains a character that would break log lines",
-                    task.name
-                ),
+                &name_path,
+                format!("the name {name:?} contains a character that would break log lines"),
             );
-        } else if names.contains_key(&task.name) && !findings.is_imported(&path.key("name")) {
-            findings.wrong(
-                &path.key("name"),
-                format!("an earlier task is already named {:?}", task.name),
-            );
-        } else if names.contains_key(&task.name) {
-            task.name = numbered_name(&task.name, names);
+        } else if self.names.contains_key(name) {
+            if findings.is_imported(&name_path) {
+                *name = self.next_free_name(name);
+            } else {
+                findings.wrong(
+                    &name_path,
+                    format!("an earlier task is already named {name:?}"),
+                );
+            }
         }
-        names.entry(task.name.clone()).or_insert(1);
-        if let Step::Group(group) = &mut task.step {
-            number(
-                &mut group.tasks,
-                &path.key("group").key("tasks"),
-                last,
-                names,
-                findings,
-            );
-        }
-    }
-}
 
-/// A free name such as `join (2)`. `names` has the last number that each name has got.
-fn numbered_name(name: &str, names: &mut BTreeMap<String, usize>) -> String {
-    loop {
-        let number = names.entry(name.to_owned()).or_insert(1);
-        *number += 1;
-        let numbered = format!("{name} ({number})");
-        if !names.contains_key(&numbered) {
-            return numbered;
+        self.names.entry(name.clone()).or_insert(1);
+    }
+
+    /// A name such as `join (2)`.
+    fn next_free_name(&mut self, name: &str) -> String {
+        loop {
+            let number = self.names.entry(name.to_owned()).or_insert(1);
+            *number += 1;
+
+            let numbered = format!("{name} ({number})");
+            if !self.names.contains_key(&numbered) {
+                return numbered;
+            }
         }
     }
 }
 
 /// Checks versions and kubeadm documents, whose format the types do not check.
-fn texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
-    let at = Path::default().key("cluster");
-    let kubernetes = spec
-        .kubernetes
-        .as_deref()
-        .and_then(|version| VersionRequest::parse(version).err());
-    let etcd = spec
-        .etcd
-        .version
-        .as_deref()
-        .and_then(|version| Version::etcd(version).err());
-    for (at, error) in [
-        (at.key("kubernetes"), kubernetes),
-        (at.key("etcd").key("version"), etcd),
-    ] {
-        if let Some(ImageError::Version {
-            what,
-            given,
-            why,
-            like,
-        }) = error
-        {
-            findings.wrong_with(
-                &at,
-                format!("{given:?} is not a {what}: {why}"),
-                format!("write it as in {like}"),
-            );
-        }
+fn check_cluster_texts(spec: &ClusterSpec, findings: &mut Findings<'_>) {
+    let path = Path::default().key("cluster");
+
+    if let Some(version) = &spec.kubernetes
+        && let Err(error) = VersionRequest::parse(version)
+    {
+        report_invalid_version(&error, &path.key("kubernetes"), findings);
     }
-    if let Err(why) = KubeadmOverrides::of(spec.kubeadm.as_deref()) {
-        findings.wrong(&at.key("kubeadm"), why);
+    if let Some(version) = &spec.etcd.version
+        && let Err(error) = Version::etcd(version)
+    {
+        report_invalid_version(&error, &path.key("etcd").key("version"), findings);
+    }
+    if let Err(reason) = KubeadmOverrides::of(spec.kubeadm.as_deref()) {
+        findings.wrong(&path.key("kubeadm"), reason);
     }
 }
 
-fn topology(
+fn report_invalid_version(error: &ImageError, path: &Path, findings: &mut Findings<'_>) {
+    if let ImageError::Version {
+        what: kind,
+        given,
+        why: reason,
+        like: example,
+    } = error
+    {
+        findings.wrong_with(
+            path,
+            format!("{given:?} is not a {kind}: {reason}"),
+            format!("write it as in {example}"),
+        );
+    }
+}
+
+/// Checks the plan against the oldest release that its version of Kubernetes allows.
+fn check_supported_by_kubernetes(plan: &Plan, findings: &mut Findings<'_>) {
+    if let Some(version) = &plan.cluster.kubernetes
+        && let Ok(request) = VersionRequest::parse(version)
+        && let Err(reason) = plan.supported_by(&request.oldest(), None)
+    {
+        findings.wrong(&Path::default().key("cluster").key("kubernetes"), reason);
+    }
+}
+
+fn plan_topology(
     spec: &ClusterSpec,
-    name: Option<&str>,
+    cluster_name: Option<&str>,
     findings: &mut Findings<'_>,
 ) -> Option<Topology> {
-    let tell = |all: Vec<TopologyError>| {
-        all.iter()
-            .for_each(|error| findings.wrong(&error.at, error.to_string()))
+    let mut topology = match Topology::of(spec, cluster_name) {
+        Ok(topology) => topology,
+        Err(errors) => {
+            for error in errors {
+                findings.wrong(&error.at, error.to_string());
+            }
+            return None;
+        }
     };
-    let mut topology = Topology::of(spec, name).map_err(tell).ok()?;
 
     if let Err(error) = set_pod_subnet(&mut topology, spec) {
         findings.wrong(
@@ -253,18 +271,19 @@ fn topology(
     Some(topology)
 }
 
-/// Takes the pods' subnet from kubeadm's documents, if it has a range for each node. [`texts`] reports documents that cannot be read.
+/// Takes the pods' subnet from kubeadm's documents, if it has a range for each node. [`check_cluster_texts`] reports documents that cannot
+/// be read.
 fn set_pod_subnet(topology: &mut Topology, spec: &ClusterSpec) -> Result<(), PodSubnetError> {
-    let settings = KubeadmOverrides::of(spec.kubeadm.as_deref())
-        .unwrap_or_default()
-        .pod_settings()?;
-    let wanted = Topology {
+    let overrides = KubeadmOverrides::of(spec.kubeadm.as_deref()).unwrap_or_default();
+    let settings = overrides.pod_settings()?;
+
+    let candidate = Topology {
         pod_subnet: settings.subnet,
         ..topology.clone()
     };
-    wanted.pod_ranges(wanted.subnet, &PodRanges::new())?;
+    candidate.pod_ranges(candidate.subnet, &PodRanges::new())?;
 
-    *topology = wanted;
+    *topology = candidate;
     topology.warnings.extend(settings.warnings);
     Ok(())
 }
@@ -274,26 +293,32 @@ mod tests {
     use super::*;
     use crate::workflow::file::{Dialect, Sources};
 
-    fn problems(text: &str) -> Vec<String> {
-        let (mut sources, mut problems) = (Sources::default(), Vec::new());
-        match sources.parse("x.yaml".as_ref(), text) {
-            Ok(tree) => drop(decode::<Workflow>(
-                &tree.read_as(Dialect::Yaml12, text, &mut problems),
-                &mut problems,
-            )),
+    /// Each problem as `MESSAGE | HELP`.
+    fn decoding_problems(text: &str) -> Vec<String> {
+        let mut problems = Vec::new();
+        match Sources::default().parse("x.yaml".as_ref(), text) {
+            Ok(tree) => {
+                let root = tree.read_as(Dialect::Yaml12, text, &mut problems);
+                decode::<Workflow>(&root, &mut problems);
+            }
             Err(problem) => problems.push(problem),
         }
+
         problems
             .into_iter()
-            .map(|p| format!("{} | {}", p.what, p.help.unwrap_or_default()))
+            .map(|problem| format!("{} | {}", problem.what, problem.help.unwrap_or_default()))
             .collect()
     }
 
+    fn assert_first_problem_contains(text: &str, expected: &str) {
+        let problems = decoding_problems(text);
+        assert!(problems[0].contains(expected), "{problems:?}");
+    }
+
     #[test]
-    fn every_misfit_is_found_and_what_follows_from_one_is_not() {
+    fn every_invalid_value_is_reported_without_follow_up_errors() {
         let text = "version: two\nclusters: {}\ncluster: {workers: -1, discovery: fil}\ntasks:\n- name: a\n  init: {}\n  force: yes\n- nam: b\n  timeout: 20\n  exec: {command: [x]}\n- name: c\n  wait: {until: redy}\n- name: d\n  copy: [a, b]\n";
-        let found = problems(text);
-        let wanted = [
+        let expected = [
             "expected a whole number, 0 or more, found \"two\"",
             "unknown key `clusters` | did you mean `cluster`?",
             "expected a whole number from 0 to 255, found \"-1\"",
@@ -305,36 +330,30 @@ mod tests {
             "did you mean \"ready\"?",
             "expected a map of from, to, allowEmpty, found a list",
         ];
-        assert_eq!(found.len(), wanted.len(), "{found:#?}");
-        for wanted in wanted {
+
+        let problems = decoding_problems(text);
+
+        assert_eq!(problems.len(), expected.len(), "{problems:#?}");
+        for message in expected {
             assert!(
-                found.iter().any(|f| f.contains(wanted)),
-                "{wanted}: {found:#?}"
+                problems.iter().any(|problem| problem.contains(message)),
+                "{message}: {problems:#?}"
             );
         }
     }
 
     #[test]
-    fn bombs_and_depths_are_refused() {
-        let bomb: String = (1..8).fold("a0: &a0 [x,x,x,x,x,x,x,x,x]\n".to_owned(), |text, n| {
-            let aliases = vec![format!("*a{}", n - 1); 9].join(",");
-            text + &format!("a{n}: &a{n} [{aliases}]\n")
-        });
-        assert!(
-            problems(&bomb)[0].contains("values with aliases and imports"),
-            "{:?}",
-            problems(&bomb)
-        );
+    fn alias_bombs_deep_nesting_and_cycles_are_refused() {
+        let mut bomb = vec!["a0: &a0 [x,x,x,x,x,x,x,x,x]\n".to_owned()];
+        for level in 1..8 {
+            let aliases = vec![format!("*a{}", level - 1); 9].join(",");
+            bomb.push(format!("a{level}: &a{level} [{aliases}]\n"));
+        }
+        assert_first_problem_contains(&bomb.concat(), "values with aliases and imports");
+
         let deep = "[".repeat(100) + &"]".repeat(100);
-        assert!(
-            problems(&deep)[0].contains("depth of lists and maps"),
-            "{:?}",
-            problems(&deep)
-        );
-        assert!(
-            problems("a: &a [*a]\n")[0].contains("alias"),
-            "{:?}",
-            problems("a: &a [*a]\n")
-        );
+        assert_first_problem_contains(&deep, "depth of lists and maps");
+
+        assert_first_problem_contains("a: &a [*a]\n", "alias");
     }
 }

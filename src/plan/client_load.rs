@@ -1,71 +1,82 @@
-//! The load of joinder's own clients.
+//! Checks the load of joinder's own clients.
+
+use std::ops::RangeInclusive;
 
 use crate::workflow::{Findings, Load, Path, Size};
 
-/// Allowed calls per second of one client.
-const RATES: std::ops::RangeInclusive<u32> = 1..=1_000;
-/// Allowed sizes of a value; its number must fit.
-const VALUES: (Size, Size) = (Size(16), Size(64 << 10));
-/// Most bytes per second of one writer: in an hour a tenth of etcd's quota (2 GiB, since kubeadm sets none).
-const FLOW: u64 = 64 << 10;
-const PRELOADS: (Size, Size) = (Size(10 << 20), Size(1 << 30));
+/// Calls per second of one client.
+const RATES: RangeInclusive<u32> = 1..=1_000;
+/// A value must have room for its number.
+const VALUE_SIZES: RangeInclusive<Size> = Size(16)..=Size(64 << 10);
+const PRELOAD_SIZES: RangeInclusive<Size> = Size(10 << 20)..=Size(1 << 30);
+/// Of one writer. In an hour, that is a tenth of etcd's quota (2 GiB, since kubeadm sets none).
+const MAX_BYTES_PER_SECOND: Size = Size(64 << 10);
 
-/// Checks the file's `load`.
-pub(super) fn check(load: &Load, findings: &mut Findings<'_>) {
+pub(super) fn check_load(load: &Load, findings: &mut Findings<'_>) {
     let path = Path::default().key("load");
     if load.off {
-        let others = [
-            ("rate", load.rate.is_some()),
-            ("valueSize", load.value_size.is_some()),
-            ("preload", load.preload.is_some()),
-        ];
-        for (key, _) in others.iter().filter(|(_, there)| *there) {
+        check_has_no_settings(load, &path, findings);
+        return;
+    }
+    if !RATES.contains(&load.writes()) {
+        let message = format!(
+            "`rate` must be {} to {} calls per second",
+            RATES.start(),
+            RATES.end()
+        );
+        findings.wrong(&path.key("rate"), message);
+        return;
+    }
+
+    check_value_size(load, &path.key("valueSize"), findings);
+
+    if let Some(preload) = load.preload
+        && !PRELOAD_SIZES.contains(&preload)
+    {
+        let message = format!(
+            "{preload} is not between {} and {}",
+            PRELOAD_SIZES.start(),
+            PRELOAD_SIZES.end()
+        );
+        findings.wrong(&path.key("preload"), message);
+    }
+}
+
+fn check_has_no_settings(load: &Load, path: &Path, findings: &mut Findings<'_>) {
+    for (key, is_set) in [
+        ("rate", load.rate.is_some()),
+        ("valueSize", load.value_size.is_some()),
+        ("preload", load.preload.is_some()),
+    ] {
+        if is_set {
             findings.wrong(
                 &path.key(key),
                 format!("`{key}` has no effect while the load is off"),
             );
         }
+    }
+}
+
+fn check_value_size(load: &Load, path: &Path, findings: &mut Findings<'_>) {
+    let value_size = load.value();
+    if !VALUE_SIZES.contains(&value_size) {
+        let message = format!(
+            "`valueSize` must be {} to {}",
+            VALUE_SIZES.start(),
+            VALUE_SIZES.end()
+        );
+        findings.wrong(path, message);
         return;
     }
-    if !RATES.contains(&load.writes()) {
-        findings.wrong(
-            &path.key("rate"),
-            format!(
-                "`rate` must be {} to {} calls per second",
-                RATES.start(),
-                RATES.end()
-            ),
+
+    let bytes_per_second = Size(value_size.0.saturating_mul(load.writes().into()));
+    if bytes_per_second > MAX_BYTES_PER_SECOND {
+        let message = format!(
+            "each writer would write {bytes_per_second} per second, and etcd's store holds only 2GiB"
         );
-        return;
-    }
-    let value = load.value();
-    let flow = value.0.saturating_mul(load.writes().into());
-    if value < VALUES.0 || value > VALUES.1 {
-        findings.wrong(
-            &path.key("valueSize"),
-            format!("`valueSize` must be {} to {}", VALUES.0, VALUES.1),
+        let help = format!(
+            "keep rate × valueSize at {MAX_BYTES_PER_SECOND} or less; `preload` fills the store"
         );
-    } else if flow > FLOW {
-        let what = format!(
-            "each writer would write {} per second, and etcd's store holds only 2GiB",
-            Size(flow)
-        );
-        findings.wrong_with(
-            &path.key("valueSize"),
-            what,
-            format!(
-                "keep rate × valueSize at {} or less; `preload` fills the store",
-                Size(FLOW)
-            ),
-        );
-    }
-    if let Some(preload) = load
-        .preload
-        .filter(|preload| *preload < PRELOADS.0 || *preload > PRELOADS.1)
-    {
-        findings.wrong(
-            &path.key("preload"),
-            format!("{preload} is not between {} and {}", PRELOADS.0, PRELOADS.1),
-        );
+        findings.wrong_with(path, message, help);
     }
 }

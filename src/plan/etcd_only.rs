@@ -3,37 +3,50 @@
 use crate::workflow::{ClusterSpec, Findings, Path, Timeouts};
 
 /// Reports settings for Kubernetes in a cluster of only etcd, and the reverse: they would be ignored.
-pub(super) fn ignored_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) {
-    let cluster = Path::default().key("cluster");
-    let (parent, settings, what, help) = if spec.etcd.members.is_some() {
-        let settings = vec![
-            ("kubernetes", spec.kubernetes.is_some()),
-            ("controlPlanes", spec.control_planes.is_some()),
-            ("workers", spec.workers > 0),
-            ("loadBalancer", spec.load_balancer.is_some()),
-            ("versions", !spec.versions.is_empty()),
-            ("kubeadm", spec.kubeadm.is_some()),
-            ("timeouts", spec.timeouts != Timeouts::default()),
-        ];
-        (
-            cluster,
-            settings,
-            "this needs Kubernetes, but `members` makes the cluster etcd alone",
-            "remove this or `members`",
-        )
+pub(super) fn check_ignored_settings(spec: &ClusterSpec, findings: &mut Findings<'_>) {
+    let path = Path::default().key("cluster");
+    if spec.etcd.members.is_some() {
+        check_has_no_kubernetes_settings(spec, &path, findings);
     } else {
-        let settings = vec![
-            ("nodes", spec.etcd.nodes.is_some()),
-            ("env", !spec.etcd.env.0.is_empty()),
-        ];
-        (
-            cluster.key("etcd"),
-            settings,
-            "this is for etcd alone",
-            "remove it, or set `members` and no `kubernetes`",
-        )
-    };
-    for (key, _) in settings.into_iter().filter(|(_, is_set)| *is_set) {
-        findings.wrong_with(&parent.key(key), what, help);
+        check_has_no_etcd_only_settings(spec, &path.key("etcd"), findings);
+    }
+}
+
+fn check_has_no_kubernetes_settings(spec: &ClusterSpec, path: &Path, findings: &mut Findings<'_>) {
+    let settings = [
+        ("kubernetes", spec.kubernetes.is_some()),
+        ("controlPlanes", spec.control_planes.is_some()),
+        ("workers", spec.workers > 0),
+        ("loadBalancer", spec.load_balancer.is_some()),
+        ("versions", !spec.versions.is_empty()),
+        ("kubeadm", spec.kubeadm.is_some()),
+        ("timeouts", spec.timeouts != Timeouts::default()),
+    ];
+
+    for (key, is_set) in settings {
+        if is_set {
+            findings.wrong_with(
+                &path.key(key),
+                "this needs Kubernetes, but `members` makes the cluster etcd alone",
+                "remove this or `members`",
+            );
+        }
+    }
+}
+
+fn check_has_no_etcd_only_settings(spec: &ClusterSpec, path: &Path, findings: &mut Findings<'_>) {
+    let settings = [
+        ("nodes", spec.etcd.nodes.is_some()),
+        ("env", !spec.etcd.env.0.is_empty()),
+    ];
+
+    for (key, is_set) in settings {
+        if is_set {
+            findings.wrong_with(
+                &path.key(key),
+                "this is for etcd alone",
+                "remove it, or set `members` and no `kubernetes`",
+            );
+        }
     }
 }

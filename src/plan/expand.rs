@@ -4,17 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::Step;
-use super::case::{self, Given};
+use super::case::{CaseInputs, NoPlan, plan_case};
 use super::types::Plan;
 use crate::sys::secret;
-use crate::workflow::expand::{self, Choice, Complete, Labels, Raw, Unknown};
+use crate::workflow::expand::{self, Choice, Complete, Labels, Raw, Unknown, Values};
 use crate::workflow::file::{self, Dialect, Node, Place, Problem, Problems, Sources, Value};
 use crate::workflow::limits::{MAX_PROBLEMS, PLANNED_SIZE, PLANNED_TASKS};
 
 /// What is given in addition to the file.
 #[derive(Clone, Debug, Default)]
+// RENAME: PlanOptions
 pub struct Request {
     /// Replaces the cluster's name.
+    // RENAME: cluster_name
     pub name: Option<String>,
     /// `--var`: these override the matrix and the file's vars.
     pub vars: Vec<(String, String)>,
@@ -30,10 +32,13 @@ pub struct Request {
 
 /// Where artifacts go.
 #[derive(Clone, Debug)]
+// RENAME: ArtifactsLocation
 pub enum Artifacts {
     /// To this folder, whatever the file says.
+    // RENAME: Fixed
     Here(PathBuf),
     /// Where the environment or the file says; default: this folder.
+    // RENAME: Fallback
     Else(PathBuf),
 }
 
@@ -45,12 +50,14 @@ impl Default for Artifacts {
 
 /// The result of planning a file.
 #[derive(Clone, Debug, Default)]
+// RENAME: PlannedFile
 pub struct Loaded {
     /// One plan for each case, in the order of the matrix.
     pub plans: Vec<Plan>,
     /// Names that `--var` can set: the file's vars, imported vars, and the axes of the matrix.
     pub vars: BTreeSet<String>,
     /// Were tasks left out because of errors, so that the others could not be checked against each other?
+    // RENAME: has_unchecked_tasks
     pub(crate) partial: bool,
     /// The axes of the matrix with all their values, regardless of `--case`.
     pub axes: BTreeMap<String, BTreeSet<String>>,
@@ -60,52 +67,57 @@ pub struct Loaded {
 #[derive(Clone, Copy)]
 pub(crate) struct OtherLanguage {
     /// Is this file written in it?
+    // RENAME: recognizes
     pub(crate) is_in: fn(&Node) -> bool,
     /// Plans a file; errors go to the problems.
+    // RENAME: plan_tree
     pub(crate) plans: fn(&Path, Node, &Request, &mut Sources, &mut Vec<Problem>) -> Loaded,
 }
 
-/// Reads a workflow file, and plans each of its cases. `other`: a language that is accepted in addition to joinder's.
+/// Reads a workflow file, and plans each of its cases. `other_language` is accepted in addition to joinder's.
+// RENAME: plan_file
 pub(crate) fn plans(
     path: &Path,
-    request: &Request,
-    other: OtherLanguage,
+    options: &Request,
+    other_language: OtherLanguage,
 ) -> Result<Loaded, Problems> {
     let text = file::read(path)?;
-    plans_of_text(path, &text, request, Some(other))
+    plans_of_text(path, &text, options, Some(other_language))
 }
 
 /// Plans a text as if it were in the file `path`.
+// RENAME: plan_text
 pub(crate) fn plans_of_text(
     path: &Path,
     text: &str,
-    request: &Request,
-    other: Option<OtherLanguage>,
+    options: &Request,
+    other_language: Option<OtherLanguage>,
 ) -> Result<Loaded, Problems> {
-    let (mut sources, mut problems) = (Sources::default(), Vec::new());
-    let loaded = match sources.parse(path, text) {
-        Ok(tree) => {
-            if let Some(other) = other.filter(|other| (other.is_in)(&tree.raw)) {
-                let root = tree.read_as(Dialect::Yaml11, text, &mut problems);
-                (other.plans)(path, root, request, &mut sources, &mut problems)
-            } else {
-                let root = tree.read_as(Dialect::Yaml12, text, &mut problems);
-                let whole = expand::load(path, root, &mut Vec::new(), &mut sources, &mut problems);
-                whole
-                    .map(|whole| of_cases(path, whole, request, &sources, &mut problems))
-                    .unwrap_or_default()
-            }
+    let mut sources = Sources::default();
+    let mut problems = Vec::new();
+    let planned = match (sources.parse(path, text), other_language) {
+        (Ok(tree), Some(language)) if (language.is_in)(&tree.raw) => {
+            let root = tree.read_as(Dialect::Yaml11, text, &mut problems);
+            (language.plans)(path, root, options, &mut sources, &mut problems)
         }
-        Err(problem) => {
+        (Ok(tree), _) => {
+            let root = tree.read_as(Dialect::Yaml12, text, &mut problems);
+            plan_workflow(path, root, options, &mut sources, &mut problems)
+        }
+        (Err(problem), _) => {
             problems.push(problem);
             Loaded::default()
         }
     };
-    loaded.plans.iter().for_each(remember_secrets);
+
+    for plan in &planned.plans {
+        remember_secrets(plan);
+    }
+
     if problems.is_empty() {
-        Ok(loaded)
+        Ok(planned)
     } else {
-        Err(Problems::new(sources, problems, loaded.partial))
+        Err(Problems::new(sources, problems, planned.partial))
     }
 }
 
@@ -119,110 +131,47 @@ fn remember_secrets(plan: &Plan) {
     }
 }
 
-fn of_cases(
+/// Plans the cases of a file in joinder's language.
+fn plan_workflow(
     path: &Path,
-    mut whole: Complete,
-    request: &Request,
-    sources: &Sources,
+    root: Node,
+    options: &Request,
+    sources: &mut Sources,
     problems: &mut Vec<Problem>,
 ) -> Loaded {
-    let matrix = take(&mut whole.root, "matrix");
-    let matrix = matrix.as_ref();
-    let axis_names = matrix
-        .into_iter()
-        .flat_map(Node::entries)
-        .map(|entry| entry.key.clone());
-    let vars: BTreeSet<String> = whole.vars.keys().cloned().chain(axis_names).collect();
-    // a var that this file lacks may belong to another file of the run
-    let set: BTreeMap<String, Raw> = request
-        .vars
-        .iter()
-        .filter(|(name, _)| vars.contains(name))
-        .map(|(name, text)| {
-            (
-                name.clone(),
-                Raw {
-                    text: text.clone(),
-                    place: None,
-                },
-            )
-        })
-        .collect();
-    let axes = expand::axes(matrix, &set, problems);
-    let combinations = expand::combinations(&axes, matrix, problems);
-    let size = CaseSize::of(&whole);
-    let mut found = Found::default();
-    let mut plans = Vec::new();
-    let mut axes: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    let (mut cases, mut partial) = (0, false);
+    let Some(mut workflow) = expand::load(path, root, &mut Vec::new(), sources, problems) else {
+        return Loaded::default();
+    };
+
+    let matrix = remove_key(&mut workflow.root, "matrix");
+    let var_names = settable_var_names(&workflow, matrix.as_ref());
+    let var_overrides = var_overrides(options, &var_names);
+    let axes = expand::axes(matrix.as_ref(), &var_overrides, problems);
+    let combinations = expand::combinations(&axes, matrix.as_ref(), problems);
+
     // with `--case`, it is only known afterwards how many are planned
-    let planned = if request.cases.is_empty() {
+    let min_case_count = if options.cases.is_empty() {
         combinations.len()
     } else {
         1
     };
-    if let Err(problem) = size.check(combinations.len(), planned) {
+    let case_size = CaseSize::measure(&workflow);
+    if let Err(problem) = case_size.check_limits(combinations.len(), min_case_count) {
         problems.push(problem);
         return Loaded::default();
     }
 
-    for combination in combinations {
-        if found.0.len() >= MAX_PROBLEMS {
-            break;
-        }
-        let mut raw = whole.vars.clone();
-        raw.extend(combination.iter().cloned());
-        raw.extend(set.clone());
-        let mut own = Vec::new();
-        let values = expand::resolve(
-            &raw,
-            &whole.env,
-            &request.env,
-            (request.labels.clone(), Unknown::Everywhere),
-            sources,
-            &mut own,
-        );
-        let choice: Vec<(String, String)> = combination
-            .iter()
-            .map(|(name, _)| {
-                (
-                    name.clone(),
-                    values.vars.get(name).cloned().unwrap_or_default(),
-                )
-            })
-            .collect();
-        for (name, value) in &choice {
-            axes.entry(name.clone()).or_default().insert(value.clone());
-        }
-        // errors in matrix values are always reported, errors in a case only if the case was requested
-        if !request.cases.is_empty() && !request.cases.iter().any(|wanted| wanted.holds(&choice)) {
-            found.apply(own, &Choice::of(&choice));
-            continue;
-        }
-        cases += 1;
-        if let Err(problem) = size.check(0, cases) {
-            problems.push(problem);
-            break;
-        }
-        let root = expand::written_out(&whole, &values, sources, &mut own);
-        let env = whole
-            .env
-            .keys()
-            .filter_map(|name| Some((name.clone(), values.env.get(name)?.clone())))
-            .collect();
-        let given = Given {
-            file: path,
-            choice: &choice,
-            name: request.name.as_deref(),
-            env,
-        };
-        let (plan, unchecked) = case::plan(&root, whole.whole && own.is_empty(), given, &mut own);
-        partial |= unchecked;
-        found.apply(own, &Choice::of(&choice));
-        plans.extend(plan);
-    }
-    problems.extend(found.reported(cases));
-    if problems.is_empty() && partial {
+    let planner = MatrixPlanner {
+        path,
+        workflow,
+        options,
+        sources,
+        var_overrides,
+        case_size,
+    };
+    let planned = planner.plan_combinations(&combinations, problems);
+
+    if problems.is_empty() && planned.partial {
         // whatever left something out should have reported why; an incomplete plan must never look valid
         problems.push(Problem::of(format!(
             "{} could not be planned, but no error was reported; please report this bug",
@@ -230,11 +179,152 @@ fn of_cases(
         )));
     }
     Loaded {
-        plans,
-        vars,
-        partial,
-        axes,
+        vars: var_names,
+        ..planned
     }
+}
+
+fn settable_var_names(workflow: &Complete, matrix: Option<&Node>) -> BTreeSet<String> {
+    let axes = matrix.into_iter().flat_map(Node::entries);
+    let axis_names = axes.map(|entry| entry.key.clone());
+    workflow.vars.keys().cloned().chain(axis_names).collect()
+}
+
+/// The values of `--var` for this file. A var that it lacks may belong to another file of the run.
+fn var_overrides(options: &Request, var_names: &BTreeSet<String>) -> BTreeMap<String, Raw> {
+    let mut overrides = BTreeMap::new();
+    for (name, text) in &options.vars {
+        if var_names.contains(name) {
+            overrides.insert(
+                name.clone(),
+                Raw {
+                    text: text.clone(),
+                    place: None,
+                },
+            );
+        }
+    }
+    overrides
+}
+
+/// One value for each axis of the matrix, before its templates are evaluated.
+type Combination = Vec<(String, Raw)>;
+
+/// What the cases of one file have in common.
+struct MatrixPlanner<'a> {
+    path: &'a Path,
+    /// With its imports, and without its matrix.
+    workflow: Complete,
+    options: &'a Request,
+    sources: &'a Sources,
+    var_overrides: BTreeMap<String, Raw>,
+    case_size: CaseSize,
+}
+
+impl MatrixPlanner<'_> {
+    fn plan_combinations(
+        &self,
+        combinations: &[Combination],
+        problems: &mut Vec<Problem>,
+    ) -> Loaded {
+        let mut planned = Loaded::default();
+        let mut tally = ProblemTally::default();
+        let mut case_count = 0;
+
+        for combination in combinations {
+            if tally.is_full() {
+                break;
+            }
+
+            let mut case_problems = Vec::new();
+            let values = self.evaluate_vars(combination, &mut case_problems);
+            let matrix_values = matrix_values(combination, &values);
+            for (axis, value) in &matrix_values {
+                planned
+                    .axes
+                    .entry(axis.clone())
+                    .or_default()
+                    .insert(value.clone());
+            }
+
+            // errors in matrix values are always reported, errors in a case only if the case was requested
+            if self.is_requested(&matrix_values) {
+                case_count += 1;
+                if let Err(problem) = self.case_size.check_limits(0, case_count) {
+                    problems.push(problem);
+                    break;
+                }
+
+                match self.plan_one_case(&values, &matrix_values, &mut case_problems) {
+                    Ok(plan) => planned.plans.push(plan),
+                    Err(NoPlan::TasksUnchecked) => planned.partial = true,
+                    Err(NoPlan::Unreadable) => {}
+                }
+            }
+            tally.add(case_problems, &Choice::of(&matrix_values));
+        }
+
+        problems.extend(tally.into_problems(case_count));
+        planned
+    }
+
+    /// `--var` overrides the matrix, and that overrides the file's vars.
+    fn evaluate_vars(&self, combination: &Combination, problems: &mut Vec<Problem>) -> Values {
+        let mut vars = self.workflow.vars.clone();
+        vars.extend(combination.iter().cloned());
+        vars.extend(self.var_overrides.clone());
+
+        let rules = (self.options.labels.clone(), Unknown::Everywhere);
+        expand::resolve(
+            &vars,
+            &self.workflow.env,
+            &self.options.env,
+            rules,
+            self.sources,
+            problems,
+        )
+    }
+
+    fn is_requested(&self, matrix_values: &[(String, String)]) -> bool {
+        let requested = &self.options.cases;
+        requested.is_empty() || requested.iter().any(|case| case.holds(matrix_values))
+    }
+
+    /// `case_problems` has only the problems of this case.
+    fn plan_one_case(
+        &self,
+        values: &Values,
+        matrix_values: &[(String, String)],
+        case_problems: &mut Vec<Problem>,
+    ) -> Result<Plan, NoPlan> {
+        let root = expand::written_out(&self.workflow, values, self.sources, case_problems);
+
+        let mut env = Vec::new();
+        for name in self.workflow.env.keys() {
+            if let Some(value) = values.env.get(name) {
+                env.push((name.clone(), value.clone()));
+            }
+        }
+
+        let inputs = CaseInputs {
+            file: self.path,
+            matrix_values,
+            cluster_name: self.options.name.as_deref(),
+            env,
+            is_tree_complete: self.workflow.whole && case_problems.is_empty(),
+        };
+        plan_case(&root, inputs, case_problems)
+    }
+}
+
+/// The axes of a combination with their evaluated values.
+fn matrix_values(combination: &Combination, values: &Values) -> Vec<(String, String)> {
+    let mut evaluated = Vec::new();
+    for (axis, _) in combination {
+        let value = values.vars.get(axis).cloned().unwrap_or_default();
+        evaluated.push((axis.clone(), value));
+    }
+    evaluated
 }
 
 /// What one case costs.
@@ -250,29 +340,30 @@ impl CaseSize {
     /// The memory of a value, in addition to its text.
     const BYTES_PER_VALUE: usize = 64;
 
-    fn of(file: &Complete) -> Self {
-        let amount = file.root.amount();
-        let vars = file.vars.iter().chain(&file.env);
+    fn measure(workflow: &Complete) -> Self {
+        let tree_size = workflow.root.amount();
+        let vars = workflow.vars.iter().chain(&workflow.env);
+        let var_bytes = vars
+            .map(|(name, value)| name.len() + value.text.len() + Self::BYTES_PER_VALUE)
+            .sum();
+
         Self {
-            place: file.root.place,
-            tasks: count_tasks(&file.root),
-            var_bytes: vars
-                .map(|(name, raw)| name.len() + raw.text.len() + Self::BYTES_PER_VALUE)
-                .sum(),
-            plan_bytes: amount.bytes + amount.values * Self::BYTES_PER_VALUE,
+            place: workflow.root.place,
+            tasks: count_tasks(&workflow.root),
+            var_bytes,
+            plan_bytes: tree_size.bytes + tree_size.values * Self::BYTES_PER_VALUE,
         }
     }
 
-    fn check(&self, evaluated: usize, planned: usize) -> Result<(), Problem> {
-        let checked = PLANNED_TASKS
-            .check(planned * self.tasks, self.place)
-            .and_then(|()| {
-                PLANNED_SIZE.check(
-                    (planned * self.plan_bytes).max(evaluated * self.var_bytes),
-                    self.place,
-                )
-            });
-        checked.map_err(|problem| problem.help("split the file, or select fewer cases with --var"))
+    /// Checks that the vars of `combination_count` combinations and the plans of `case_count` cases are not too large.
+    fn check_limits(&self, combination_count: usize, case_count: usize) -> Result<(), Problem> {
+        let tasks = case_count * self.tasks;
+        let bytes = (case_count * self.plan_bytes).max(combination_count * self.var_bytes);
+
+        PLANNED_TASKS
+            .check(tasks, self.place)
+            .and_then(|()| PLANNED_SIZE.check(bytes, self.place))
+            .map_err(|problem| problem.help("split the file, or select fewer cases with --var"))
     }
 }
 
@@ -287,38 +378,61 @@ fn count_tasks(parent: &Node) -> usize {
         .sum()
 }
 
-/// Problems of all cases, each once.
+/// The problems of all cases, each once.
 #[derive(Default)]
-struct Found(Vec<(Problem, usize, Choice)>);
+struct ProblemTally {
+    entries: Vec<CountedProblem>,
+}
 
-impl Found {
-    fn apply(&mut self, problems: Vec<Problem>, case: &Choice) {
+struct CountedProblem {
+    problem: Problem,
+    count: usize,
+    first_case: Choice,
+}
+
+impl ProblemTally {
+    fn is_full(&self) -> bool {
+        self.entries.len() >= MAX_PROBLEMS
+    }
+
+    fn add(&mut self, problems: Vec<Problem>, case: &Choice) {
         for problem in problems.into_iter().take(MAX_PROBLEMS) {
-            match self.0.iter_mut().find(|(known, ..)| *known == problem) {
-                Some((_, count, _)) => *count += 1,
-                None => self.0.push((problem, 1, case.clone())),
+            match self
+                .entries
+                .iter_mut()
+                .find(|entry| entry.problem == problem)
+            {
+                Some(entry) => entry.count += 1,
+                None => self.entries.push(CountedProblem {
+                    problem,
+                    count: 1,
+                    first_case: case.clone(),
+                }),
             }
         }
     }
 
     /// A problem that only some cases have names the first of them.
-    fn reported(self, cases: usize) -> impl Iterator<Item = Problem> {
-        self.0.into_iter().map(move |(mut problem, count, first)| {
-            if count < cases {
+    fn into_problems(self, case_count: usize) -> Vec<Problem> {
+        let mut problems = Vec::new();
+        for entry in self.entries {
+            let mut problem = entry.problem;
+            if entry.count < case_count {
                 problem.what = format!(
-                    "{} (in {count} of {cases} cases, first in {first})",
-                    problem.what
+                    "{} (in {} of {case_count} cases, first in {})",
+                    problem.what, entry.count, entry.first_case
                 );
             }
-            problem
-        })
+            problems.push(problem);
+        }
+        problems
     }
 }
 
-fn take(root: &mut Node, key: &str) -> Option<Node> {
-    let Value::Map(entries) = &mut root.value else {
+fn remove_key(map: &mut Node, key: &str) -> Option<Node> {
+    let Value::Map(entries) = &mut map.value else {
         return None;
     };
-    let at = entries.iter().position(|entry| entry.key == key)?;
-    Some(entries.remove(at).node)
+    let index = entries.iter().position(|entry| entry.key == key)?;
+    Some(entries.remove(index).node)
 }

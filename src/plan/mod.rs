@@ -5,6 +5,8 @@ mod check;
 mod client_load;
 mod etcd_only;
 mod expand;
+mod known_bad;
+mod suggest;
 mod task;
 mod types;
 

@@ -7,8 +7,11 @@ use serde::{Deserialize, Deserializer};
 
 use crate::cluster::Topology;
 use crate::expect::{Expectations, StepKind};
-use crate::fault::{EtcdCall, Fault, FaultPoints};
-use crate::step::{self, Needs, RunStep, Shape, StepError, TaskContext, World, all_steps};
+use crate::fault::{Fault, FaultPoints};
+use crate::step::{
+    self, ImageNeed, PlannedCluster, Prerequisite, RunStep, StepError, TaskContext, World,
+    all_steps,
+};
 use crate::workflow::{Findings, Path, Span, When};
 
 /// One task: a name, exactly one step, and what is expected after it.
@@ -25,7 +28,7 @@ pub struct Task {
     #[serde(default)]
     pub description: String,
     /// How long the step may take.
-    #[serde(default = "ten_minutes")]
+    #[serde(default = "default_timeout")]
     pub timeout: Span,
     /// Run it even after a failure or a stop.
     #[serde(default)]
@@ -39,19 +42,19 @@ pub struct Task {
     #[serde(default)]
     pub faults: Vec<Fault>,
     /// What it does.
-    #[serde(rename = "one of", deserialize_with = "step_or_none")]
+    #[serde(rename = "one of", deserialize_with = "deserialize_step")]
     pub step: Step,
     /// What is expected after the step. A task can have it without a step.
     #[serde(default)]
     pub expect: Expectations,
 }
 
-fn ten_minutes() -> Span {
+fn default_timeout() -> Span {
     Span(Duration::from_mins(10))
 }
 
-fn step_or_none<'de, D: Deserializer<'de>>(from: D) -> Result<Step, D::Error> {
-    Ok(Option::deserialize(from)?.unwrap_or(Step::Expect))
+fn deserialize_step<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Step, D::Error> {
+    Ok(Option::deserialize(deserializer)?.unwrap_or(Step::Expect))
 }
 
 impl Task {
@@ -61,7 +64,7 @@ impl Task {
             index: 0,
             name: name.to_owned(),
             description: String::new(),
-            timeout: ten_minutes(),
+            timeout: default_timeout(),
             force: false,
             ignore_error: false,
             when: None,
@@ -72,19 +75,26 @@ impl Task {
     }
 
     /// Do its expectations allow this many failed joins? `failed_joins` is `None` if the step has failed in another way.
+    // RENAME: allows_failed_joins
     pub(crate) fn may_fail(&self, failed_joins: Option<usize>) -> bool {
-        failed_joins
-            .zip(self.expect.joins.as_ref())
-            .is_some_and(|(failed, joins)| joins.allow(failed))
+        match (failed_joins, &self.expect.joins) {
+            (Some(count), Some(expected_joins)) => expected_joins.allow(count),
+            _ => false,
+        }
     }
 
-    /// The tasks of its group.
+    /// The tasks of its group; none if its step is not a group.
+    // RENAME: group_tasks
     pub fn tasks(&self) -> &[Self] {
-        if let Step::Group(group) = &self.step {
-            &group.tasks
-        } else {
-            &[]
+        match &self.step {
+            Step::Group(group) => &group.tasks,
+            _ => &[],
         }
+    }
+
+    /// The task itself, then those of its group.
+    pub(super) fn with_group_tasks(&self) -> impl Iterator<Item = &Self> {
+        std::iter::once(self).chain(self.tasks())
     }
 }
 
@@ -112,6 +122,17 @@ pub struct Group {
     pub keep_going: bool,
 }
 
+impl Group {
+    fn describe(&self) -> String {
+        let keep_going = if self.keep_going {
+            ", a failure stops none"
+        } else {
+            ""
+        };
+        format!("{} tasks at the same time{keep_going}", self.tasks.len())
+    }
+}
+
 /// Makes the type of all steps from the table in `src/step/mod.rs`, and adds the steps that the runner itself executes.
 macro_rules! steps {
     ($($key:tt $step:ident,)*) => {
@@ -120,11 +141,9 @@ macro_rules! steps {
         #[serde(rename_all = "camelCase")]
         pub enum Step {
             $(
-                #[allow(missing_docs, reason = "each type has its own")]
                 #[serde(rename = $key)]
                 $step(step::$step),
             )*
-            #[allow(missing_docs, reason = "the type has its own")]
             Group(Group),
             /// Injects a fault that lasts until a task with `heal` ends it, or everything is deleted.
             ///
@@ -164,16 +183,14 @@ macro_rules! steps {
             pub fn describe(&self) -> String {
                 match self {
                     $(Self::$step(step) => step.describe(),)*
-                    Self::Group(Group { tasks, keep_going }) => {
-                        format!("{} tasks at the same time{}", tasks.len(), if *keep_going { ", a failure stops none" } else { "" })
-                    }
+                    Self::Group(group) => group.describe(),
                     Self::Fault(fault) => format!("{}: {}", fault.id, fault.describe()),
                     Self::Heal(id) => format!("heal the fault {id:?}"),
                     Self::Expect => "check expectations".into(),
                 }
             }
 
-            /// The same for expectations.
+            /// What expectations need to know about it.
             pub(crate) fn kind(&self) -> StepKind<'_> {
                 match self {
                     Self::Join(join) => StepKind::Join(join),
@@ -186,10 +203,10 @@ macro_rules! steps {
             }
 
             /// What faults can wait for while it runs; `None` where no fault can be injected.
-            pub(super) fn fault_points(&self, nodes: &Topology) -> Option<FaultPoints> {
+            pub(super) fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
                 match self {
-                    $(Self::$step(step) => step.fault_points(nodes),)*
-                    Self::Group(_) => Some(FaultPoints { calls: EtcdCall::ALL, phases: true, kubeadm_on: None }),
+                    $(Self::$step(step) => step.fault_points(topology),)*
+                    Self::Group(_) => Some(FaultPoints::ANY),
                     Self::Fault(_) | Self::Heal(_) | Self::Expect => None,
                 }
             }
@@ -202,41 +219,49 @@ macro_rules! steps {
                 }
             }
 
-            /// What the cluster must have before the step can run.
-            pub(super) fn needs(&self) -> Needs {
+            /// The images that it needs in addition to those of the cluster's nodes. The tasks of a group have their own needs.
+            pub fn image_needs(&self, topology: &Topology) -> Vec<ImageNeed<'_>> {
                 match self {
-                    $(Self::$step(step) => step.needs(),)*
-                    Self::Fault(_) => Needs::Nodes,
-                    Self::Group(_) | Self::Heal(_) | Self::Expect => Needs::Nothing,
+                    $(Self::$step(step) => step.image_needs(topology),)*
+                    _ => Vec::new(),
                 }
             }
 
-            pub(super) fn least_time(&self, cluster: &Shape) -> Duration {
+            /// What the cluster must have before the step can run.
+            pub(super) fn prerequisite(&self) -> Prerequisite {
                 match self {
-                    $(Self::$step(step) => step.least_time(cluster),)*
+                    $(Self::$step(step) => step.prerequisite(),)*
+                    Self::Fault(_) => Prerequisite::Nodes,
+                    Self::Group(_) | Self::Heal(_) | Self::Expect => Prerequisite::Nothing,
+                }
+            }
+
+            pub(super) fn min_duration(&self, cluster: &PlannedCluster) -> Duration {
+                match self {
+                    $(Self::$step(step) => step.min_duration(cluster),)*
                     _ => Duration::ZERO,
                 }
             }
 
-            pub(super) fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
+            pub(super) fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
                 match self {
-                    $(Self::$step(step) => step.check(at, cluster, findings),)*
+                    $(Self::$step(step) => step.check(path, cluster, findings),)*
                     _ => {}
                 }
             }
 
             /// Runs the step while other tasks may run.
-            pub(crate) async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<(), StepError> {
+            pub(crate) async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<(), StepError> {
                 match self {
-                    $(Self::$step(step) => step.run(world, task).await,)*
+                    $(Self::$step(step) => step.run(context, task).await,)*
                     _ => Ok(()),
                 }
             }
 
             /// Runs the step while no other task runs.
-            pub(crate) async fn run_alone(&self, world: &mut World, task: &TaskContext<'_>) -> Result<(), StepError> {
+            pub(crate) async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<(), StepError> {
                 match self {
-                    $(Self::$step(step) => step.run_alone(world, task).await,)*
+                    $(Self::$step(step) => step.run_alone(context, task).await,)*
                     _ => Ok(()),
                 }
             }

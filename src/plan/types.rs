@@ -44,6 +44,7 @@ pub struct Plan {
     /// The case's name: the file's name without extension, then the matrix values.
     pub case: String,
     /// The case's matrix values, in the order of the file.
+    // RENAME: matrix_values
     pub choice: Vec<(String, String)>,
     /// One line on what the workflow shows.
     pub summary: String,
@@ -67,6 +68,7 @@ pub struct Plan {
 
 impl Plan {
     /// Does any task create nodes?
+    // RENAME: creates_nodes
     pub fn makes_nodes(&self) -> bool {
         self.tasks
             .iter()
@@ -74,90 +76,110 @@ impl Plan {
     }
 
     /// What the invariants need to know about the case.
+    // RENAME: case_setup
     pub fn setup(&self) -> CaseSetup {
         // a plan only exists if its documents can be read
         let kubeadm = KubeadmOverrides::of(self.cluster.kubeadm.as_deref()).unwrap_or_default();
+        let learner_mode = kubeadm.cluster_setting("/featureGates/EtcdLearnerMode");
+
         CaseSetup {
             max_learners: self.topology.max_learners(),
             has_load: !self.load.off,
             has_external_etcd: kubeadm.cluster_setting("/etcd/external").is_some(),
-            adds_learners: kubeadm
-                .cluster_setting("/featureGates/EtcdLearnerMode")
-                .is_none_or(|on| *on != false),
+            adds_learners: learner_mode.is_none_or(|enabled| *enabled != false),
         }
     }
 
     /// Is anything random, without a seed in the file?
+    // RENAME: uses_round_seed
     pub fn is_random(&self) -> bool {
-        self.all_tasks().any(|task| matches!(&task.step, Step::Join(join) if join.jitter.is_some() && join.seed.is_none()))
+        self.all_tasks().any(|task| match &task.step {
+            Step::Join(join) => join.jitter.is_some() && join.seed.is_none(),
+            _ => false,
+        })
     }
 
     /// Checks that this version of kubeadm can do what the plan asks for.
     ///
     /// # Errors
     /// What it cannot do, and what to change.
+    // RENAME: check_supported_by
     pub fn supported_by(&self, kubernetes: &str, etcd: Option<&str>) -> Result<(), String> {
-        let policy = KubeadmOverrides::of(self.cluster.kubeadm.as_deref())?.policy(kubernetes)?;
+        let overrides = KubeadmOverrides::of(self.cluster.kubeadm.as_deref())?;
+        let rules = overrides.policy(kubernetes)?;
+
         if self.cluster.timeouts != Timeouts::default() {
-            policy.timeouts()?;
+            rules.timeouts()?;
         }
-        if let Some(etcd) = etcd.filter(|_| !self.topology.is_etcd_alone()) {
-            policy.runs_etcd(etcd)?;
+        if let Some(etcd) = etcd
+            && !self.topology.is_etcd_alone()
+        {
+            rules.runs_etcd(etcd)?;
         }
-        let runs = |task: &Task| {
-            task.when
-                .as_ref()
-                .is_none_or(|when| when.unmet(Some(kubernetes), etcd).is_none())
-        };
-        let staged = |task: &&Task| match &task.step {
-            Step::Join(join) => join.order == Order::Staged,
-            Step::Scale(scale) => scale.order == Order::Staged,
-            _ => false,
-        };
-        match self.all_tasks().filter(staged).find(|task| runs(task)) {
-            Some(task) => policy
+
+        let staged_task = self
+            .all_tasks()
+            .find(|task| joins_in_stages(&task.step) && runs_with(task, kubernetes, etcd));
+        if let Some(task) = staged_task {
+            rules
                 .stages()
-                .map_err(|why| format!("task {:?}: {why}", task.name)),
-            None => Ok(()),
+                .map_err(|reason| format!("task {:?}: {reason}", task.name))?;
         }
+        Ok(())
     }
 
     /// All tasks, those of a group after it.
     pub fn all_tasks(&self) -> impl Iterator<Item = &Task> {
-        self.tasks
-            .iter()
-            .flat_map(|task| std::iter::once(task).chain(task.tasks()))
+        self.tasks.iter().flat_map(Task::with_group_tasks)
     }
 
     /// The tasks for events, those of a group after it.
     pub fn outline(&self) -> Vec<TaskPlan> {
-        let about = |task: &Task, group| TaskPlan {
+        let mut outline = Vec::new();
+        for task in &self.tasks {
+            outline.push(self.outline_task(task, None));
+            for inner in task.tasks() {
+                outline.push(self.outline_task(inner, Some(task.index)));
+            }
+        }
+        outline
+    }
+
+    fn outline_task(&self, task: &Task, group_index: Option<usize>) -> TaskPlan {
+        let step_description = match (&task.step, &self.language) {
+            // kinder's logs have the whole command in their headers
+            (Step::Cmd(cmd), Language::V1 { .. }) => {
+                let mut argv = cmd.args.clone();
+                argv.insert(0, cmd.program.clone());
+                argv.join(" ")
+            }
+            (step, _) => step.describe(),
+        };
+
+        TaskPlan {
             index: task.index,
-            group,
+            group: group_index,
             name: task.name.clone(),
-            what: match (&task.step, &self.language) {
-                // kinder's logs have the whole command in their headers
-                (Step::Cmd(cmd), Language::V1 { .. }) => [&cmd.program]
-                    .into_iter()
-                    .chain(&cmd.args)
-                    .cloned()
-                    .collect::<Vec<_>>()
-                    .join(" "),
-                (step, _) => step.describe(),
-            },
+            what: step_description,
             description: task.description.clone(),
             limit: task.timeout.0,
             force: task.force,
-        };
-        let with_group = |task: &Task| {
-            let inner = task
-                .tasks()
-                .iter()
-                .map(|inner| about(inner, Some(task.index)));
-            std::iter::once(about(task, None))
-                .chain(inner)
-                .collect::<Vec<_>>()
-        };
-        self.tasks.iter().flat_map(with_group).collect()
+        }
+    }
+}
+
+fn joins_in_stages(step: &Step) -> bool {
+    match step {
+        Step::Join(join) => join.order == Order::Staged,
+        Step::Scale(scale) => scale.order == Order::Staged,
+        _ => false,
+    }
+}
+
+/// Does the task's `when` allow these versions?
+fn runs_with(task: &Task, kubernetes: &str, etcd: Option<&str>) -> bool {
+    match &task.when {
+        Some(condition) => condition.unmet(Some(kubernetes), etcd).is_none(),
+        None => true,
     }
 }

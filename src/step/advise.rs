@@ -5,15 +5,14 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Needs, Result, RunStep, Shape, StepError, TaskContext, World};
+use super::{PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World};
 use crate::kubeadm::predict::{Advice, Answer};
 use crate::kubeadm::probe;
 use crate::sys::wait::{Attempt, Patience, WaitError, wait};
 use crate::sys::words;
 use crate::workflow::{Findings, Path, Span};
 
-/// Time between two samples.
-const EVERY: Duration = Duration::from_millis(500);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Asks whether the next control plane may join now, by the rules of kubeadm and etcd in the versions that run.
 ///
@@ -32,12 +31,12 @@ pub struct Advise {
     /// With `no`: text that the reasons must contain, such as the name of a rule. Default: any reason.
     pub because: Option<String>,
     /// How long it may take until this is the answer.
-    #[serde(default = "within")]
+    #[serde(default = "default_within")]
     pub within: Span,
 }
 
 /// Sampling the connections takes a second, and they only count after five.
-fn within() -> Span {
+fn default_within() -> Span {
     Span(Duration::from_secs(10))
 }
 
@@ -52,81 +51,82 @@ words! {
 }
 
 impl RunStep for Advise {
-    fn needs(&self) -> Needs {
-        Needs::Kubernetes
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::Kubernetes
     }
 
     fn describe(&self) -> String {
         format!(
             "ask whether the next control plane may join, expect {}",
-            self.expected()
+            self.describe_expected_advice()
         )
     }
 
-    fn check(&self, at: &Path, _: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, _: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if self.because.is_some() && self.is == Advised::Yes {
             findings.wrong(
-                &at.key("because"),
+                &path.key("because"),
                 "`because` can only be used with `is: \"no\"`; remove it",
             );
         }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
-        let observer = world.observer.as_ref().ok_or(StepError::NoCluster)?;
-        // at least one sample, however short the time
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
+        let observer = context.observer.as_ref().ok_or(StepError::NoCluster)?;
+
+        let condition = format!("advice that is {}", self.describe_expected_advice());
         let patience = Patience {
-            limit: self.within.0.max(EVERY),
-            every: EVERY,
+            // at least one sample, however short the time
+            limit: self.within.0.max(SAMPLE_INTERVAL),
+            every: SAMPLE_INTERVAL,
             stop: task.stop.soft.clone(),
         };
-        let ended = wait(
-            format!("advice that is {}", self.expected()),
-            &patience,
-            || async {
-                let advice = probe::advice(&cluster.nodes, &cluster.absent, observer).await;
-                if self.is_met_by(&advice) {
-                    Attempt::Done(advice)
-                } else {
-                    Attempt::NotYet(advice.line())
-                }
-            },
-        );
-        match ended.await {
+        let expected_advice = wait(condition, &patience, || async {
+            let advice = probe::advice(&cluster.nodes, &cluster.absent, observer).await;
+            if self.is_met_by(&advice) {
+                Attempt::Done(advice)
+            } else {
+                Attempt::NotYet(advice.line())
+            }
+        });
+
+        match expected_advice.await {
             Ok(advice) => {
-                world.events.note(format!(
+                context.events.note(format!(
                     "may the next control plane join? {}",
                     advice.line()
                 ));
                 Ok(())
             }
             Err(WaitError::Stopped { .. }) => Err(StepError::Stopped),
-            Err(e @ (WaitError::TimedOut { .. } | WaitError::Never { .. })) => Err(e.into()),
+            Err(error @ (WaitError::TimedOut { .. } | WaitError::Never { .. })) => {
+                Err(error.into())
+            }
         }
     }
 }
 
 impl Advise {
-    fn expected(&self) -> String {
+    fn describe_expected_advice(&self) -> String {
         let answer = self.is.as_str();
-        self.because.as_ref().map_or_else(
-            || answer.to_owned(),
-            |text| format!("{answer} because of {text:?}"),
-        )
+        match &self.because {
+            Some(reason) => format!("{answer} because of {reason:?}"),
+            None => answer.to_owned(),
+        }
     }
 
     fn is_met_by(&self, advice: &Advice) -> bool {
-        let answer = if self.is == Advised::Yes {
-            Answer::Yes
-        } else {
-            Answer::No
+        let expected_answer = match self.is {
+            Advised::Yes => Answer::Yes,
+            Advised::No => Answer::No,
         };
-        advice.answer == answer
-            && self
-                .because
-                .as_ref()
-                .is_none_or(|text| advice.line().contains(text.as_str()))
+        let has_expected_reason = self
+            .because
+            .as_deref()
+            .is_none_or(|reason| advice.line().contains(reason));
+
+        advice.answer == expected_answer && has_expected_reason
     }
 }
 
@@ -135,40 +135,38 @@ mod tests {
     use super::*;
     use crate::kubeadm::predict::Finding;
 
-    #[test]
-    fn only_the_expected_answer_with_the_expected_reason_will_do() {
-        let advice = |answer| Advice {
+    fn advice_on_learner_limit(answer: Answer) -> Advice {
+        let finding = Finding {
+            rule: "learner-limit",
             answer,
-            rules: vec![Finding {
-                rule: "learner-limit",
-                answer,
-                saw: "1 of 1 learners".into(),
-                remedy: None,
-                source: String::new(),
-            }],
+            saw: "1 of 1 learners".into(),
+            remedy: None,
+            source: String::new(),
         };
-        let expected = |is, because: Option<&str>| Advise {
-            is,
-            because: because.map(str::to_owned),
-            within: within(),
-        };
-        for (expected, answer, met) in [
-            (expected(Advised::Yes, None), Answer::Yes, true),
-            (expected(Advised::Yes, None), Answer::CannotTell, false),
-            (expected(Advised::No, None), Answer::CannotTell, false),
-            (expected(Advised::No, None), Answer::No, true),
-            (
-                expected(Advised::No, Some("learner-limit")),
-                Answer::No,
-                true,
-            ),
-            (expected(Advised::No, Some("connected")), Answer::No, false),
+        Advice {
+            answer,
+            rules: vec![finding],
+        }
+    }
+
+    #[test]
+    fn advice_must_have_the_expected_answer_and_reason() {
+        for (is, because, answer, is_met) in [
+            (Advised::Yes, None, Answer::Yes, true),
+            (Advised::Yes, None, Answer::CannotTell, false),
+            (Advised::No, None, Answer::CannotTell, false),
+            (Advised::No, None, Answer::No, true),
+            (Advised::No, Some("learner-limit"), Answer::No, true),
+            (Advised::No, Some("connected"), Answer::No, false),
         ] {
-            assert_eq!(
-                expected.is_met_by(&advice(answer)),
-                met,
-                "{expected:?} {answer:?}"
-            );
+            let step = Advise {
+                is,
+                because: because.map(str::to_owned),
+                within: default_within(),
+            };
+            let advice = advice_on_learner_limit(answer);
+
+            assert_eq!(step.is_met_by(&advice), is_met, "{step:?} {answer:?}");
         }
     }
 }

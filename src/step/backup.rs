@@ -5,20 +5,21 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::etcdctl::etcdctl;
-use super::member::via;
-use super::{Needs, Result, RunStep, Shape, TaskContext, World, each};
-use crate::cluster::node::NodeError;
+use super::etcdctl::run_etcdctl;
+use super::member::choose_node_to_ask;
+use super::{
+    Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext, World, for_each_node,
+    with_prefix,
+};
 use crate::event::Work;
 use crate::sys::clock::Stamp;
 use crate::workflow::{Findings, Path, Selector};
 
 /// Where each control plane has the last backup.
-pub(super) const FILE: &str = "/var/lib/etcd-backup.db";
-/// The member's data folder, the only one that its container can write to.
-const SAVED: &str = "/var/lib/etcd/backup.db";
-/// Time limit for moving the file.
-const MOVE: Duration = Duration::from_secs(10);
+pub(super) const BACKUP_FILE: &str = "/var/lib/etcd-backup.db";
+/// In the member's data folder, the only one that its container can write to.
+const SNAPSHOT_FILE: &str = "/var/lib/etcd/backup.db";
+const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Saves etcd's data with `etcdctl snapshot save`, for [`restore`](#restore).
 ///
@@ -36,47 +37,61 @@ pub struct Backup {
 }
 
 impl RunStep for Backup {
-    fn needs(&self) -> Needs {
-        Needs::Kubernetes
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::Kubernetes
     }
 
     fn describe(&self) -> String {
-        let via = self
-            .via
-            .as_ref()
-            .map(|node| format!(" via {node}"))
-            .unwrap_or_default();
-        format!("save etcd's data{via}")
+        format!(
+            "save etcd's data{}",
+            with_prefix(" via ", self.via.as_ref())
+        )
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         cluster.has_backup = true;
         if let Some(node) = &self.via {
-            cluster.only_control_planes(node, "workers have no etcd", &at.key("via"), findings);
+            cluster.check_joined_control_planes(
+                node,
+                "workers have no etcd",
+                &path.key("via"),
+                findings,
+            );
         }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
-        // What is written from now on may be missing in it. What was written before is not, unless the user chose the member:
-        // by default, `via` waits until it has everything.
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
+        // What is written from now on may be missing in the backup. What was written before is not, unless the user chose the member:
+        // by default, `choose_node_to_ask` waits until it has everything.
         let began = Stamp::now();
-        let from = via(&cluster, self.via.as_ref(), None).await?;
-        etcdctl(&from, &["snapshot", "save", SAVED]).await?;
-        from.script(r#"mv "$1" "$2""#, &[SAVED, FILE], MOVE)
-            .await
-            .map_err(NodeError::from)?;
-        let saved = from.read(FILE).await?;
-        let others: Vec<_> = cluster
+        let source = choose_node_to_ask(&cluster, self.via.as_ref(), None).await?;
+
+        run_etcdctl(&source, &["snapshot", "save", SNAPSHOT_FILE]).await?;
+        source
+            .script(
+                r#"mv "$1" "$2""#,
+                &[SNAPSHOT_FILE, BACKUP_FILE],
+                MOVE_TIMEOUT,
+            )
+            .await?;
+        let backup = source.read(BACKUP_FILE).await?;
+
+        let other_control_planes: Vec<_> = cluster
             .control_planes()
-            .filter(|node| node.name != from.name)
+            .filter(|node| node.name != source.name)
             .cloned()
             .collect();
-        each("backup", &others, false, task.stop, async |node| {
-            Ok(node.write(FILE, 0o600, &saved).await?)
-        })
+        for_each_node(
+            "backup",
+            &other_control_planes,
+            Concurrency::Sequential,
+            task.stop,
+            async |node| Ok(node.write(BACKUP_FILE, 0o600, &backup).await?),
+        )
         .await?;
-        world.events.worked(Work::Backup, &cluster.name, began);
+
+        context.events.worked(Work::Backup, &cluster.name, began);
         Ok(())
     }
 }

@@ -1,28 +1,30 @@
 //! `certs`: renews certificates with kubeadm, and checks that the processes use them.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Needs, Result, RunStep, Shape, TaskContext, World, each};
-use crate::cluster::node::{Node, NodeError};
-use crate::cluster::select;
-use crate::event::{Event, NodeChange};
+use super::{
+    Concurrency, PlannedCluster, Prerequisite, Result, RunStep, TaskContext, World, for_each_node,
+    with_prefix,
+};
+use crate::cluster::node::Node;
+use crate::cluster::{Cluster, select};
+use crate::event::NodeChange;
 use crate::sys::clock::Stamp;
+use crate::sys::stop::Stop;
 use crate::workflow::{Findings, Path, Selector};
 
-/// Time limit of one command.
-const ASK: Duration = Duration::from_mins(3);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(3);
 /// How long the processes may take to start again.
-const BACK: Duration = Duration::from_mins(4);
+const RESTART_TIMEOUT: Duration = Duration::from_mins(4);
 
 const RENEW: &str = "kubeadm certs renew all 2>&1";
 /// Stops the containers, which the kubelet starts again.
-const RESTART: &str = "crictl --timeout 1m stop --timeout 10 $(crictl ps --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' -q) 2>&1";
+const STOP_STATIC_PODS: &str = "crictl --timeout 1m stop --timeout 10 $(crictl ps --name '^(etcd|kube-apiserver|kube-controller-manager|kube-scheduler)$' -q) 2>&1";
 /// Compares the certificates that servers present with the files.
-const COMPARE: &str = r#"cd /etc/kubernetes/pki
+const CHECK_SERVED_CERTIFICATES: &str = r#"cd /etc/kubernetes/pki
 address=$1
 ports='6443 apiserver'
 [ ! -e /etc/kubernetes/manifests/etcd.yaml ] || ports="$ports 2379 etcd/server 2380 etcd/peer"
@@ -49,78 +51,80 @@ pub struct Certs {
 }
 
 impl RunStep for Certs {
-    fn needs(&self) -> Needs {
-        Needs::Kubernetes
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::Kubernetes
     }
 
     fn describe(&self) -> String {
-        let nodes = self
-            .nodes
-            .as_ref()
-            .map(|nodes| format!(" of {nodes}"))
-            .unwrap_or_default();
-        format!("renew the certificates{nodes}")
+        format!(
+            "renew the certificates{}",
+            with_prefix(" of ", self.nodes.as_ref())
+        )
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let Some(nodes) = &self.nodes else { return };
-        cluster.only_control_planes(
+        cluster.check_joined_control_planes(
             nodes,
             "the kubelet of a worker renews its certificate itself",
-            &at.key("nodes"),
+            &path.key("nodes"),
             findings,
         );
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
         let joined = cluster.with_api_server().await?;
-        let nodes = match &self.nodes {
+        let selected = match &self.nodes {
             Some(selector) => select(&cluster, selector, false).await?,
             None => joined.clone(),
         };
-        each("certs", &nodes, false, task.stop, async |node| {
-            node.script(RENEW, &[], ASK)
-                .await
-                .map_err(NodeError::from)?;
-            let began = Stamp::now();
-            let publish = |change| {
-                world.events.publish(Event::NodeChanged {
-                    node: node.name.clone(),
-                    change,
-                })
-            };
-            publish(NodeChange::EtcdStopped { began });
-            let restarted = node.script(RESTART, &[], ASK).await;
-            publish(NodeChange::EtcdStarted);
-            restarted.map_err(NodeError::from)?;
-            world
-                .until(
-                    &format!("{} uses its new certificates", node.name),
-                    BACK,
-                    task.stop,
-                    async || {
-                        node.script(COMPARE, &[&node.address.to_string()], ASK)
-                            .await
-                            .map_err(|e| e.to_string())?;
-                        cluster.settled(node).await
-                    },
-                )
-                .await
-        })
+
+        for_each_node(
+            "certs",
+            &selected,
+            Concurrency::Sequential,
+            task.stop,
+            async |node| renew_certificates(context, &cluster, node, task.stop).await,
+        )
         .await?;
-        let is_old = |node: &&Arc<Node>| !nodes.iter().any(|renewed| renewed.name == node.name);
-        let old: Vec<&str> = joined
+
+        let not_renewed: Vec<&str> = joined
             .iter()
-            .filter(is_old)
             .map(|node| node.name.as_str())
+            .filter(|name| !selected.iter().any(|node| node.name == *name))
             .collect();
-        if !old.is_empty() {
-            world.events.warn(format!(
+        if !not_renewed.is_empty() {
+            context.events.warn(format!(
                 "the certificates were not renewed on {}",
-                old.join(", ")
+                not_renewed.join(", ")
             ));
         }
         Ok(())
     }
+}
+
+async fn renew_certificates(
+    context: &World,
+    cluster: &Cluster,
+    node: &Node,
+    stop: &Stop,
+) -> Result<()> {
+    node.script(RENEW, &[], COMMAND_TIMEOUT).await?;
+
+    let began = Stamp::now();
+    context.publish_node_change(node, NodeChange::EtcdStopped { began });
+    let stop_result = node.script(STOP_STATIC_PODS, &[], COMMAND_TIMEOUT).await;
+    context.publish_node_change(node, NodeChange::EtcdStarted);
+    stop_result?;
+
+    let condition = format!("{} uses its new certificates", node.name);
+    let address = node.address.to_string();
+    context
+        .wait_until(&condition, RESTART_TIMEOUT, stop, async || {
+            node.script(CHECK_SERVED_CERTIFICATES, &[&address], COMMAND_TIMEOUT)
+                .await?;
+            Ok(cluster.settled(node).await?)
+        })
+        .await
 }

@@ -6,16 +6,17 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Needs, Result, RunStep, Shape, StepError, TaskContext, World};
+use super::{PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World};
 use crate::cluster::Topology;
 use crate::event::Event;
-use crate::fault::{EtcdCall, FaultPoints};
-use crate::sys::process::{self, End, Pipe, Program};
+use crate::fault::{EtcdMethod, FaultPoints};
+use crate::sys::process::{self, End, Pipe, Program, Ran};
+use crate::sys::redact::Redactor;
 use crate::sys::shell;
 use crate::workflow::{ARTIFACTS, Findings, Path};
 
 /// Time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(10);
+const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// Runs a program on the machine where joinder runs.
 ///
@@ -43,108 +44,114 @@ pub struct Cmd {
 }
 
 impl RunStep for Cmd {
-    fn needs(&self) -> Needs {
-        Needs::Nothing
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::Nothing
     }
 
     fn describe(&self) -> String {
-        format!(
-            "run {}",
-            shell::short([&self.program].into_iter().chain(&self.args))
-        )
+        let argv = std::iter::once(&self.program).chain(&self.args);
+        format!("run {}", shell::short(argv))
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
         // any program may call kubeadm
         Some(FaultPoints {
-            calls: EtcdCall::ALL,
+            calls: EtcdMethod::ALL,
             ..FaultPoints::default()
         })
     }
 
-    fn check(&self, at: &Path, _: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, _: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if self.program.contains(char::is_whitespace) && !self.program.contains('/') {
-            let what = format!(
+            let message = format!(
                 "`cmd` must be only a program, but {:?} contains arguments",
                 self.program
             );
-            findings.wrong_with(at, what, "put the arguments into `args: [..]`");
+            findings.wrong_with(path, message, "put the arguments into `args: [..]`");
         }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let redact = world.redactor();
-        let (mut out, mut err) = (redact.lines(), redact.lines());
-        let program = self.program(world);
-        let ran = process::run(&program, GRACE, task.stop, |pipe, line, more| {
-            let line = match pipe {
-                Pipe::Out => out.piece(&line, more),
-                Pipe::Err => err.piece(&line, more),
-            };
-            world.events.publish(Event::Output {
-                index: task.index,
-                node: String::new(),
-                error: pipe == Pipe::Err,
-                line,
-            });
-        });
-        let ran = ran.await;
-        if !ran.leaked.is_empty() {
-            world.events.warn(format!(
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let program = self.resolve_program(context);
+        let redactor = context.redactor();
+        let mut stdout_redactor = redactor.lines();
+        let mut stderr_redactor = redactor.lines();
+
+        let result = process::run(
+            &program,
+            GRACE_PERIOD,
+            task.stop,
+            |pipe, text, continues| {
+                let line = match pipe {
+                    Pipe::Out => stdout_redactor.piece(&text, continues),
+                    Pipe::Err => stderr_redactor.piece(&text, continues),
+                };
+                context.events.publish(Event::Output {
+                    index: task.index,
+                    node: String::new(),
+                    error: pipe == Pipe::Err,
+                    line,
+                });
+            },
+        )
+        .await;
+
+        if !result.leaked.is_empty() {
+            context.events.warn(format!(
                 "{} left processes running, which joinder killed: {}",
                 program.program,
-                redact.apply(&ran.leaked.join(", "))
+                redactor.apply(&result.leaked.join(", "))
             ));
         }
-        let what = [&program.program]
-            .into_iter()
-            .chain(&program.args)
-            .cloned()
-            .collect::<Vec<_>>()
-            .join(" ");
-        match ran.end {
-            End::NotStarted(why) => Err(StepError::NotStarted { what, why }),
-            End::Stopped if ran.left.is_empty() => Err(StepError::Stopped),
-            End::Exited(0) if ran.left.is_empty() => Ok(()),
-            End::Exited(0) | End::Stopped => {
-                let left = ran.left.join(", ");
-                Err(StepError::Failed(format!(
-                    "{what} has ended, but these processes of it could not be killed: {left}"
-                )))
-            }
-            end @ (End::Exited(_) | End::Signalled(_)) => {
-                Err(StepError::Failed(format!("{}: {end}", redact.apply(&what))))
-            }
-        }
+        check_exit(&program, result, &redactor)
     }
 }
 
 impl Cmd {
     /// Adds the artifacts folder, which is only known at run time.
-    fn program(&self, world: &World) -> Program {
-        let artifacts = world
-            .artifacts()
-            .and_then(|dir| absolute(dir).ok())
-            .map(|dir| dir.display().to_string());
-        let fill = |text: &str| {
-            artifacts
-                .as_ref()
-                .map_or_else(|| text.to_owned(), |dir| text.replace(ARTIFACTS, dir))
-        };
-        Program {
-            program: fill(&self.program),
-            args: self.args.iter().map(|arg| fill(arg)).collect(),
-            dir: self
-                .dir
-                .as_ref()
-                .map(|dir| fill(&dir.display().to_string()).into()),
-            // variables from the file come later, so they override this one
-            env: artifacts
-                .iter()
-                .map(|dir| ("ARTIFACTS".to_owned(), dir.clone()))
-                .chain(world.env.iter().cloned())
-                .collect(),
+    fn resolve_program(&self, context: &World) -> Program {
+        let mut program = Program {
+            program: self.program.clone(),
+            args: self.args.clone(),
+            dir: self.dir.clone(),
+            env: context.env.clone(),
             joined: false,
+        };
+        let Some(Ok(artifacts)) = context.artifacts().map(absolute) else {
+            return program;
+        };
+
+        let artifacts = artifacts.display().to_string();
+        program.program = program.program.replace(ARTIFACTS, &artifacts);
+        for arg in &mut program.args {
+            *arg = arg.replace(ARTIFACTS, &artifacts);
+        }
+        if let Some(dir) = &mut program.dir {
+            *dir = dir.to_string_lossy().replace(ARTIFACTS, &artifacts).into();
+        }
+
+        // first, so that a variable from the file overrides it
+        program.env.insert(0, ("ARTIFACTS".to_owned(), artifacts));
+        program
+    }
+}
+
+/// The step has passed if the exit code is 0 and no process of the program is left.
+fn check_exit(program: &Program, result: Ran, redactor: &Redactor) -> Result<()> {
+    let mut argv = program.args.clone();
+    argv.insert(0, program.program.clone());
+    let command = argv.join(" ");
+
+    match result.end {
+        End::NotStarted(reason) => Err(StepError::NotStarted { command, reason }),
+        End::Stopped if result.left.is_empty() => Err(StepError::Stopped),
+        End::Exited(0) if result.left.is_empty() => Ok(()),
+        End::Exited(0) | End::Stopped => Err(StepError::Failed(format!(
+            "{command} has ended, but these processes of it could not be killed: {}",
+            result.left.join(", ")
+        ))),
+        exit @ (End::Exited(_) | End::Signalled(_)) => {
+            Err(StepError::failed(redactor.apply(&command), exit))
         }
     }
 }

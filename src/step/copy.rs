@@ -2,13 +2,18 @@
 
 use std::fmt;
 use std::path::{self, PathBuf};
+use std::str::FromStr;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 use tempfile::TempDir;
+use thiserror::Error;
 
-use super::{Result, RunStep, Shape, StepError, TaskContext, World, each};
-use crate::cluster::{Empty, look_up, only, select};
+use super::{
+    Concurrency, PlannedCluster, Result, RunStep, StepError, TaskContext, World, for_each_node,
+};
+use crate::cluster::node::Node;
+use crate::cluster::{Cluster, Empty, look_up, only, select};
 use crate::workflow::{Findings, Path, Pick, Selector};
 
 /// Copies a file or folder into nodes, out of one node, or from one node to others, like `docker cp`.
@@ -39,30 +44,40 @@ pub struct Copy {
 #[serde(try_from = "String")]
 pub enum Location {
     /// On this machine.
+    #[serde(rename = "Here")]
+    // RENAME: Local
     Here(PathBuf),
     /// An absolute path in nodes.
     Nodes(Selector, String),
 }
 
-impl TryFrom<String> for Location {
-    type Error = String;
+#[derive(Debug, Error)]
+pub enum LocationError {
+    #[error(
+        "{0:?} is not an absolute path in a node\nhelp: write it as NODES:/PATH, as in cp2:/tmp/h"
+    )]
+    RelativePath(String),
+    #[error("{0}")]
+    InvalidSelector(<Pick as FromStr>::Err),
+}
 
-    fn try_from(text: String) -> Result<Self, String> {
-        // ./a:/b is a local path
-        let Some((nodes, path)) = text
-            .split_once(':')
-            .filter(|(nodes, _)| !nodes.is_empty() && !nodes.contains('/'))
-        else {
-            return Ok(Self::Here(text.into()));
+impl TryFrom<String> for Location {
+    type Error = LocationError;
+
+    fn try_from(text: String) -> Result<Self, LocationError> {
+        let (nodes, path) = match text.split_once(':') {
+            // ./a:/b is a local path
+            Some((nodes, path)) if !nodes.is_empty() && !nodes.contains('/') => (nodes, path),
+            _ => return Ok(Self::Here(text.into())),
         };
-        let picks: Result<Vec<Pick>, String> =
-            nodes.split(',').map(|pick| pick.trim().parse()).collect();
-        match picks {
-            Ok(picks) if path.starts_with('/') => Ok(Self::Nodes(Selector(picks), path.to_owned())),
-            Ok(_) => Err(format!(
-                "{path:?} is not an absolute path in a node\nhelp: write it as NODES:/PATH, as in cp2:/tmp/h"
-            )),
-            Err(why) if path.starts_with('/') => Err(why),
+
+        let terms: Result<Vec<Pick>, _> =
+            nodes.split(',').map(|term| term.trim().parse()).collect();
+        let is_absolute = path.starts_with('/');
+        match terms {
+            Ok(terms) if is_absolute => Ok(Self::Nodes(Selector(terms), path.to_owned())),
+            Ok(_) => Err(LocationError::RelativePath(path.to_owned())),
+            Err(error) if is_absolute => Err(LocationError::InvalidSelector(error)),
             Err(_) => Ok(Self::Here(text.into())),
         }
     }
@@ -82,97 +97,147 @@ impl RunStep for Copy {
         format!("copy {} to {}", self.from, self.to)
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        if let Location::Nodes(node, _) = &self.from {
-            let selected = look_up(
-                node,
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        if let Location::Nodes(selector, _) = &self.from {
+            let from_path = path.key("from");
+            let count = look_up(
+                selector,
                 &cluster.topology,
                 Empty::Never,
-                &at.key("from"),
+                &from_path,
                 findings,
-            );
-            if selected.nodes.len() > 1 {
-                let what = format!(
-                    "{node} selects {} nodes, and their files would replace each other",
-                    selected.nodes.len()
+            )
+            .nodes
+            .len();
+            if count > 1 {
+                let message = format!(
+                    "{selector} selects {count} nodes, and their files would replace each other"
                 );
-                findings.wrong_with(&at.key("from"), what, "copy from one node in each task");
+                findings.wrong_with(&from_path, message, "copy from one node in each task");
             }
         }
+
         match (&self.from, &self.to) {
-            (_, Location::Nodes(nodes, _)) => {
+            (_, Location::Nodes(selector, _)) => {
                 look_up(
-                    nodes,
+                    selector,
                     &cluster.topology,
                     Empty::Allowed(self.allow_empty),
-                    &at.key("to"),
+                    &path.key("to"),
                     findings,
                 );
             }
             (Location::Here(_), Location::Here(_)) => {
                 let help = "write the path in nodes as NODES:/PATH, as in cp2:/etc/hosts";
-                findings.wrong_with(at, "both sides of the copy are on this machine", help);
+                findings.wrong_with(path, "both sides of the copy are on this machine", help);
             }
             (Location::Nodes(..), Location::Here(_)) => {}
         }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
-        let failed = |from: &str, to: &str, why: &dyn fmt::Display| {
-            StepError::Failed(format!("cannot copy {from} to {to}: {why}"))
-        };
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
         // holds files on their way from one node to others
-        let between = TempDir::new()
-            .map_err(|why| failed(&self.from.to_string(), &self.to.to_string(), &why))?;
-        let (from, source) = match &self.from {
-            Location::Here(from) => (from.clone(), from.display().to_string()),
-            Location::Nodes(node, from) => {
-                let node = only(&cluster, node).await?;
-                let source = format!("{}:{from}", node.name);
-                let to = match &self.to {
-                    Location::Here(to) => to.clone(),
-                    Location::Nodes(..) => between.path().join(
-                        path::Path::new(from)
-                            .file_name()
-                            .unwrap_or_else(|| "root".as_ref()),
-                    ),
-                };
-                let left_out = node
-                    .copy_out(from, &to)
-                    .await
-                    .map_err(|why| failed(&source, &self.to.to_string(), &why))?;
-                warn(world, &source, &left_out);
-                (to, source)
-            }
-        };
-        let Location::Nodes(nodes, to) = &self.to else {
+        let staging_dir =
+            TempDir::new().map_err(|error| copy_error(&self.from, &self.to, error))?;
+
+        let source = self
+            .fetch_source(context, &cluster, staging_dir.path())
+            .await?;
+        let Location::Nodes(selector, target_path) = &self.to else {
             return Ok(());
         };
-        let nodes = select(&cluster, nodes, self.allow_empty).await?;
-        let copied = each("copy", &nodes, false, task.stop, async |node| {
-            let target = format!("{}:{to}", node.name);
-            let left_out = node
-                .copy_in(&from, to)
-                .await
-                .map_err(|why| failed(&source, &target, &why))?;
-            warn(world, &format!("{source} to {target}"), &left_out);
-            Ok(())
-        })
+
+        let nodes = select(&cluster, selector, self.allow_empty).await?;
+        let result = for_each_node(
+            "copy",
+            &nodes,
+            Concurrency::Sequential,
+            task.stop,
+            async |node| source.copy_into(context, node, target_path).await,
+        )
         .await;
-        if let Err(why) = between.close() {
-            world.events.warn(format!(
-                "cannot delete the temporary copy of {source}: {why}"
+
+        if let Err(error) = staging_dir.close() {
+            context.events.warn(format!(
+                "cannot delete the temporary copy of {}: {error}",
+                source.label
             ));
         }
-        copied
+        result
     }
 }
 
-fn warn(world: &World, what: &str, left_out: &[String]) {
-    if !left_out.is_empty() {
-        let text = format!("copy of {what} skipped {}", left_out.join("; "));
-        world.events.warn(text);
+impl Copy {
+    /// Copies a source in a node to this machine: to the target if that is here, and otherwise into `staging_dir`.
+    async fn fetch_source(
+        &self,
+        context: &World,
+        cluster: &Cluster,
+        staging_dir: &path::Path,
+    ) -> Result<LocalSource> {
+        let (selector, path_in_node) = match &self.from {
+            Location::Here(path) => {
+                return Ok(LocalSource {
+                    path: path.clone(),
+                    label: path.display().to_string(),
+                });
+            }
+            Location::Nodes(selector, path) => (selector, path),
+        };
+
+        let node = only(cluster, selector).await?;
+        let label = format!("{}:{path_in_node}", node.name);
+        let path = match &self.to {
+            Location::Here(target) => target.clone(),
+            Location::Nodes(..) => {
+                let file_name = path::Path::new(path_in_node).file_name();
+                staging_dir.join(file_name.unwrap_or_else(|| "root".as_ref()))
+            }
+        };
+
+        let skipped = node
+            .copy_out(path_in_node, &path)
+            .await
+            .map_err(|error| copy_error(&label, &self.to, error))?;
+        warn_of_skipped_files(context, &label, &skipped);
+        Ok(LocalSource { path, label })
+    }
+}
+
+/// The source of a copy, once it is on this machine.
+struct LocalSource {
+    path: PathBuf,
+    /// Where it comes from, for messages.
+    label: String,
+}
+
+impl LocalSource {
+    async fn copy_into(&self, context: &World, node: &Node, target_path: &str) -> Result<()> {
+        let target = format!("{}:{target_path}", node.name);
+        let skipped = node
+            .copy_in(&self.path, target_path)
+            .await
+            .map_err(|error| copy_error(&self.label, &target, error))?;
+
+        warn_of_skipped_files(context, &format!("{} to {target}", self.label), &skipped);
+        Ok(())
+    }
+}
+
+fn copy_error(
+    from: impl fmt::Display,
+    to: impl fmt::Display,
+    cause: impl fmt::Display,
+) -> StepError {
+    StepError::Failed(format!("cannot copy {from} to {to}: {cause}"))
+}
+
+fn warn_of_skipped_files(context: &World, copy: &str, skipped: &[String]) {
+    if !skipped.is_empty() {
+        context
+            .events
+            .warn(format!("copy of {copy} skipped {}", skipped.join("; ")));
     }
 }
 
@@ -196,6 +261,7 @@ mod tests {
                 "{text}"
             );
         }
+
         for text in ["nobody:/etc", "cp2:tmp/h"] {
             assert!(Location::try_from(text.to_owned()).is_err(), "{text}");
         }

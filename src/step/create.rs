@@ -5,7 +5,8 @@ use std::sync::Arc;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Result, RunStep, Shape, TaskContext, World};
+use super::planned_cluster::Stage;
+use super::{PlannedCluster, Result, RunStep, TaskContext, World};
 use crate::cluster::{self, Cluster};
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, Path};
@@ -30,12 +31,13 @@ impl RunStep for Create {
         "create the nodes".into()
     }
 
-    fn check(&self, _: &Path, cluster: &mut Shape, _: &mut Findings<'_>) {
-        cluster.created = true;
+    fn check(&self, _: &Path, cluster: &mut PlannedCluster, _: &mut Findings<'_>) {
+        cluster.advance_to(Stage::Created);
     }
 
-    async fn run_alone(&self, world: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        create(world, task.stop).await.map(drop)
+    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+        create(context, task.stop).await?;
+        Ok(())
     }
 }
 
@@ -43,18 +45,19 @@ impl RunStep for Create {
 ///
 /// # Errors
 /// If a node does not start; nodes that were created are kept for `delete`.
-pub async fn create(world: &mut World, stop: &Stop) -> Result<Arc<Cluster>> {
-    if let Some(cluster) = &world.cluster {
+// RENAME: create_cluster
+pub async fn create(context: &mut World, stop: &Stop) -> Result<Arc<Cluster>> {
+    if let Some(cluster) = &context.cluster {
         return Ok(cluster.clone());
     }
-    let cluster = Arc::new(cluster::create(&world.creation(&world.topology, stop)).await?);
-    // The image has no version label, so a node is asked. The version is kept after the cluster is deleted.
-    if !cluster.is_etcd_alone() {
-        world
-            .images
-            .kubernetes
-            .get_or_insert_with(|| cluster.kubernetes.clone());
+
+    let options = context.create_options(&context.topology, stop);
+    let cluster = Arc::new(cluster::create(&options).await?);
+
+    // If the image has no version label, a node was asked. The version is kept after the cluster is deleted.
+    if context.images.kubernetes.is_none() && !cluster.is_etcd_alone() {
+        context.images.kubernetes = Some(cluster.kubernetes.clone());
     }
-    world.cluster = Some(cluster.clone());
+    context.cluster = Some(cluster.clone());
     Ok(cluster)
 }

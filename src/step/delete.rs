@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Result, RunStep, Shape, StepError, TaskContext, World};
+use super::{PlannedCluster, Result, RunStep, StepError, TaskContext, World};
 use crate::cluster;
 use crate::engine::label;
 use crate::event::{Event, Work};
@@ -30,12 +30,12 @@ impl RunStep for Delete {
         "remove everything".into()
     }
 
-    fn check(&self, _: &Path, cluster: &mut Shape, _: &mut Findings<'_>) {
-        cluster.delete();
+    fn check(&self, _: &Path, cluster: &mut PlannedCluster, _: &mut Findings<'_>) {
+        cluster.record_deletion();
     }
 
-    async fn run_alone(&self, world: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        delete(world, task.stop).await
+    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+        delete(context, task.stop).await
     }
 }
 
@@ -43,27 +43,37 @@ impl RunStep for Delete {
 ///
 /// # Errors
 /// [`StepError::Failed`] with what could not be removed.
-pub async fn delete(world: &mut World, stop: &Stop) -> Result<()> {
+// RENAME: delete_cluster
+pub async fn delete(context: &mut World, stop: &Stop) -> Result<()> {
     let began = Stamp::now();
-    if let Some(observer) = world.observer.take() {
+    if let Some(observer) = context.observer.take() {
         observer.stop().await;
     }
-    (world.cluster, world.management) = (None, None);
-    let labels = [format!("{}={}", label::RUN, world.run)];
-    let gone = cluster::remove(world.runtime.as_ref(), &labels, world.removal, &stop.hard).await;
-    world
+    context.cluster = None;
+    context.management = None;
+
+    let labels = [format!("{}={}", label::RUN, context.run)];
+    let report = cluster::remove(
+        context.runtime.as_ref(),
+        &labels,
+        context.removal,
+        &stop.hard,
+    )
+    .await;
+    context
         .events
-        .worked(Work::Delete, &world.topology.name, began);
-    world.events.publish(Event::Cleaned {
-        removed: gone.removed,
-        left: gone.left.clone(),
+        .worked(Work::Delete, &context.topology.name, began);
+    context.events.publish(Event::Cleaned {
+        removed: report.removed,
+        left: report.left.clone(),
     });
-    if gone.left.is_empty() {
+
+    if report.left.is_empty() {
         Ok(())
     } else {
         Err(StepError::Failed(format!(
             "could not remove {}",
-            gone.left.join("; ")
+            report.left.join("; ")
         )))
     }
 }

@@ -8,32 +8,34 @@ use semver::Version;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::etcdctl::etcdctl;
-use super::member::{again, end, replace, via};
-use super::planned_cluster::etcd_version;
-use super::upgrade::set_etcd;
-use super::{Ending, Needs, Result, RunStep, Shape, StepError, TaskContext, World, members};
-use crate::cluster::node::{Node, NodeError, Role};
+use super::condition::check_knows_leader;
+use super::etcd_image_tag::set_etcd_image_tag;
+use super::etcdctl::run_etcdctl;
+use super::member::{choose_node_to_ask, replace_etcd_binary, start_etcd_again, stop_etcd};
+use super::versions::check_etcd_version;
+use super::{
+    Ending, ImageNeed, NotYet, PlannedCluster, Prerequisite, Result, RunStep, StepError,
+    TaskContext, World, members, with_prefix,
+};
+use crate::cluster::node::{Node, Role};
 use crate::cluster::{Cluster, Empty, Topology, etcd_tag, look_up, select, status};
-use crate::event::{Event, Member, MemberId, MemberStatus, NodeChange};
+use crate::event::{Member, MemberStatus, NodeChange};
 use crate::fault::FaultPoints;
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, Path, Selector};
 
-/// Time limit of one command.
-const ASK: Duration = Duration::from_secs(20);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 /// etcd checks every 5 s whether it can convert its data.
-const CONVERT: Duration = Duration::from_mins(1);
-/// Time limit for the restart of a member.
-const RESTART: Duration = Duration::from_mins(3);
+const CONVERSION_TIMEOUT: Duration = Duration::from_mins(1);
+const RESTART_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Writes another tag into etcd's manifest, in one move: the kubelet would also read a half-written file.
-const SET_MANIFEST: &str = r#"set -eu
+const SET_TAG_IN_MANIFEST: &str = r#"set -eu
 manifest=/etc/kubernetes/manifests/etcd.yaml
 sed "s|^\( *image: .*:\).*|\1$1|" $manifest >/etc/kubernetes/etcd.yaml
 mv /etc/kubernetes/etcd.yaml $manifest"#;
-const HAS_IMAGE: &str = r#"image=$(sed -n 's/^ *image: \(.*\):.*/\1/p' /etc/kubernetes/manifests/etcd.yaml):$1
+const CHECK_HAS_IMAGE: &str = r#"image=$(sed -n 's/^ *image: \(.*\):.*/\1/p' /etc/kubernetes/manifests/etcd.yaml):$1
 ctr -n k8s.io images ls -q | grep -qxF "$image" || { echo "the node has no image $image"; exit 1; }"#;
 
 /// Downgrades etcd by one minor version with `etcdctl downgrade`, as etcd's documentation describes it: all members convert their data, then
@@ -62,16 +64,23 @@ pub struct Downgrade {
 impl RunStep for Downgrade {
     const CHANGES_NODES: bool = true;
 
-    fn needs(&self) -> Needs {
-        Needs::Init
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::InitializedCluster
+    }
+
+    fn image_needs(&self, topology: &Topology) -> Vec<ImageNeed<'_>> {
+        // nodes with Kubernetes must have the image already
+        if topology.is_etcd_alone() {
+            vec![ImageNeed::Etcd {
+                version: self.version(),
+            }]
+        } else {
+            Vec::new()
+        }
     }
 
     fn describe(&self) -> String {
-        let nodes = self
-            .nodes
-            .as_ref()
-            .map(|nodes| format!(" of {nodes}"))
-            .unwrap_or_default();
+        let nodes = with_prefix(" of ", self.nodes.as_ref());
         if self.cancel {
             format!("cancel the downgrade, start etcd{nodes} as {}", self.to)
         } else {
@@ -83,158 +92,80 @@ impl RunStep for Downgrade {
         Some(FaultPoints::default())
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        let is_alone = cluster.topology.is_etcd_alone();
-        let Some(to) = etcd_version(&self.to) else {
-            return findings.wrong_with(
-                &at.key("to"),
-                format!("{:?} is not a version of etcd", self.to),
-                "write it as in 3.6.16",
-            );
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        let Some(target) = self.check_target_version(&path.key("to"), cluster, findings) else {
+            return;
         };
-        if !is_alone && (to.major, to.minor) < (3, 6) {
-            let what = format!(
-                "etcd {to} does not know the flags in kubeadm's manifest, which are for 3.6 or newer"
-            );
-            return findings.wrong_with(
-                &at.key("to"),
-                what,
-                "try this with etcd alone: `cluster: {etcd: {members: 3}}`",
-            );
-        }
-        if !is_alone
-            && !cluster
-                .etcd
-                .iter()
-                .any(|version| version.is_empty() || *version == to.to_string())
-        {
-            let what = format!("the nodes do not have the image of etcd {to} at this point");
-            let help =
-                "start the cluster with this version and `upgrade` it, or try this with etcd alone";
-            return findings.wrong_with(&at.key("to"), what, help);
-        }
-        let running = cluster
-            .etcd
-            .last()
-            .and_then(|version| etcd_version(version));
-        if let Some(running) = running
-            .as_ref()
-            .filter(|running| self.cancel && to.minor < running.minor)
-        {
-            let what = format!(
-                "`cancel` takes the members back to the version before the downgrade, but {to} is older than {running}"
-            );
-            return findings.wrong_with(
-                &at.key("to"),
-                what,
-                format!("write `to: {running}`, or remove `cancel`"),
-            );
-        }
-        if let Some(running) = running.filter(|_| !self.cancel) {
-            if (running.major, running.minor) < (3, 6) {
-                return findings.wrong(
-                    &at.key("to"),
-                    format!("etcd {running} cannot be downgraded; this came with 3.6"),
-                );
-            }
-            if to.minor + 1 != running.minor {
-                let what = format!(
-                    "etcd {running} can be downgraded to 3.{}, and not to {to}",
-                    running.minor - 1
-                );
-                let help = if to < running {
-                    "add a `downgrade` to that version before it"
-                } else {
-                    "to undo a downgrade, use `cancel: true`"
-                };
-                return findings.wrong_with(&at.key("to"), what, help);
-            }
-        }
+
         let Some(nodes) = &self.nodes else {
-            return cluster.etcd.push(to.to_string());
+            cluster.record_etcd_version(Some(&target.to_string()));
+            return;
         };
-        let at = at.key("nodes");
-        if look_up(nodes, &cluster.topology, Empty::Never, &at, findings).workers() > 0 {
-            findings.wrong_with(&at, "workers have no etcd", "select control planes only");
+        let nodes_path = path.key("nodes");
+        let selected = look_up(
+            nodes,
+            &cluster.topology,
+            Empty::Never,
+            &nodes_path,
+            findings,
+        );
+        if selected.workers() > 0 {
+            findings.wrong_with(
+                &nodes_path,
+                "workers have no etcd",
+                "select control planes only",
+            );
         }
     }
 
-    async fn run_alone(&self, world: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
-        let to = self.version();
-        let all = voters(&cluster).await?;
-        // 3.5 does not answer such requests
-        let via = all
-            .iter()
-            .max_by_key(|(_, status)| Version::parse(&status.version).ok());
-        let via = &via
-            .ok_or_else(|| StepError::Failed("there is no member".into()))?
-            .0;
+    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
+        let version = self.version();
+        let voters = find_voters(&cluster).await?;
+        // 3.5 does not answer requests about downgrades
+        let newest = &newest_voter(&voters)?.node;
         if self.cancel {
-            etcdctl(via, &["downgrade", "cancel"]).await?;
+            run_etcdctl(newest, &["downgrade", "cancel"]).await?;
         }
-        let mut nodes: Vec<Arc<Node>> = all
+
+        let outdated: Vec<&Voter> = voters
             .iter()
-            .filter(|(_, status)| status.version != to)
-            .map(|(node, _)| node.clone())
+            .filter(|voter| voter.status.version != version)
             .collect();
-        if nodes.is_empty() {
-            world.events.note(format!("all members run {to} already"));
+        if outdated.is_empty() {
+            context
+                .events
+                .note(format!("all members run {version} already"));
             return Ok(());
         }
-        let outdated = nodes.len();
-        if let Some(selector) = &self.nodes {
-            let selected = select(&cluster, selector, false).await?;
-            nodes.retain(|node| selected.iter().any(|selected| selected.name == node.name));
-        }
-        let tag = etcd_tag(to);
+        let mut to_restart = self.select_among(&outdated, &cluster).await?;
         if !cluster.is_etcd_alone() {
-            for node in &nodes {
-                let there = node.script(HAS_IMAGE, &[&tag], ASK).await;
-                there.map_err(|e| {
-                    StepError::Failed(format!("etcd of {} cannot be {to}: {e}", node.name))
-                })?;
-            }
+            self.check_nodes_have_image(&to_restart).await?;
         }
-        let minor = to.rsplit_once('.').map_or(to, |(minor, _)| minor);
-        if !self.cancel && !is_under_way(via, minor).await? {
-            etcdctl(via, &["downgrade", "validate", minor]).await?;
-            etcdctl(via, &["downgrade", "enable", minor]).await?;
-        }
+
         if !self.cancel {
-            converted(world, &all, minor, task.stop).await?;
+            self.enable_downgrade(newest).await?;
+            self.wait_for_conversion(context, &voters, task.stop)
+                .await?;
         }
-        if !cluster.is_etcd_alone() {
-            set_etcd(&cluster, Some(&tag)).await?;
-        }
-        world.images.etcd = Some(to.to_owned());
-        let mut after = (*cluster).clone();
-        after.etcd_tag = Some(tag);
-        world.cluster = Some(Arc::new(after));
+        self.record_version(context, &cluster).await?;
+
         // the leader last, so that it changes once
-        nodes.sort_by_key(|node| {
-            all.iter()
-                .any(|(other, status)| status.leader == status.id && other.name == node.name)
-        });
-        for node in &nodes {
+        to_restart.sort_by_key(|voter| voter.is_leader());
+        for voter in &to_restart {
             let began = Stamp::now();
-            world.events.publish(Event::NodeChanged {
-                node: node.name.clone(),
-                change: NodeChange::EtcdStopped { began },
-            });
-            let swapped = self.swap(world, node, task.stop).await;
-            world.events.publish(Event::NodeChanged {
-                node: node.name.clone(),
-                change: NodeChange::EtcdStarted,
-            });
-            swapped?;
+            context.publish_node_change(&voter.node, NodeChange::EtcdStopped { began });
+            let result = self.restart_member(context, &voter.node, task.stop).await;
+            context.publish_node_change(&voter.node, NodeChange::EtcdStarted);
+            result?;
         }
+
         // until then, etcd refuses another downgrade
-        if self.cancel && nodes.len() == outdated {
-            converted(world, &all, minor, task.stop).await
-        } else {
-            Ok(())
+        if self.cancel && to_restart.len() == outdated.len() {
+            self.wait_for_conversion(context, &voters, task.stop)
+                .await?;
         }
+        Ok(())
     }
 }
 
@@ -244,94 +175,287 @@ impl Downgrade {
         self.to.trim_start_matches('v')
     }
 
-    /// Restarts one member in the version, with the same data.
-    async fn swap(&self, world: &World, node: &Node, stop: &Stop) -> Result<()> {
-        let to = self.version();
-        if node.role == Role::Etcd {
-            end(node, Ending::Stop).await?;
-            replace(world, node, to).await?;
-            again(world, node, stop).await?;
-        } else {
-            node.script(SET_MANIFEST, &[&etcd_tag(to)], ASK)
-                .await
-                .map_err(NodeError::from)?;
+    /// The version without its patch number: `3.6`.
+    fn minor_version(&self) -> &str {
+        let version = self.version();
+        version
+            .rsplit_once('.')
+            .map_or(version, |(minor, _patch)| minor)
+    }
+
+    /// Returns the version of `to`, or reports why the members cannot get there.
+    fn check_target_version(
+        &self,
+        path: &Path,
+        cluster: &PlannedCluster,
+        findings: &mut Findings<'_>,
+    ) -> Option<Version> {
+        let target = check_etcd_version(&self.to, path, findings)?;
+
+        if !cluster.topology.is_etcd_alone() {
+            if is_before_3_6(&target) {
+                let message = format!(
+                    "etcd {target} does not know the flags in kubeadm's manifest, which are for 3.6 or newer"
+                );
+                findings.wrong_with(
+                    path,
+                    message,
+                    "try this with etcd alone: `cluster: {etcd: {members: 3}}`",
+                );
+                return None;
+            }
+            if !cluster.may_have_etcd_image(&target) {
+                let message =
+                    format!("the nodes do not have the image of etcd {target} at this point");
+                let help = "start the cluster with this version and `upgrade` it, or try this with etcd alone";
+                findings.wrong_with(path, message, help);
+                return None;
+            }
         }
-        let what = format!("etcd of {} runs {to}", node.name);
-        let runs = async || match status(node).await? {
-            status if status.version != to => Err(format!("it runs {}", status.version)),
-            status if status.leader == MemberId(0) => Err("it knows no leader".into()),
-            _ => Ok(()),
+
+        let is_reachable = match cluster.running_etcd_version() {
+            None => true,
+            Some(running) if self.cancel => check_can_cancel(&running, &target, path, findings),
+            Some(running) => check_can_downgrade(&running, &target, path, findings),
         };
-        world.until(&what, RESTART, stop, runs).await
+        is_reachable.then_some(target)
+    }
+
+    /// The voters that `nodes` selects.
+    async fn select_among<'a>(
+        &self,
+        voters: &[&'a Voter],
+        cluster: &Cluster,
+    ) -> Result<Vec<&'a Voter>> {
+        let mut voters = voters.to_vec();
+        if let Some(selector) = &self.nodes {
+            let selected = select(cluster, selector, false).await?;
+            voters.retain(|voter| selected.iter().any(|node| node.name == voter.node.name));
+        }
+        Ok(voters)
+    }
+
+    async fn check_nodes_have_image(&self, voters: &[&Voter]) -> Result<()> {
+        let version = self.version();
+        let tag = etcd_tag(version);
+        for Voter { node, .. } in voters {
+            if let Err(error) = node.script(CHECK_HAS_IMAGE, &[&tag], COMMAND_TIMEOUT).await {
+                return Err(StepError::Failed(format!(
+                    "etcd of {} cannot be {version}: {error}",
+                    node.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Does nothing if an earlier task has enabled the same downgrade.
+    async fn enable_downgrade(&self, via: &Node) -> Result<()> {
+        let minor = self.minor_version();
+        let status = endpoint_status(via).await?;
+        let downgrade = &status["downgradeInfo"];
+        let has_same_target = downgrade["targetVersion"]
+            .as_str()
+            .is_some_and(|target| target.starts_with(minor));
+        if downgrade["enabled"] == true && has_same_target {
+            return Ok(());
+        }
+
+        run_etcdctl(via, &["downgrade", "validate", minor]).await?;
+        run_etcdctl(via, &["downgrade", "enable", minor]).await?;
+        Ok(())
+    }
+
+    /// Waits until all members keep their data in the format of the target version.
+    async fn wait_for_conversion(
+        &self,
+        context: &World,
+        voters: &[Voter],
+        stop: &Stop,
+    ) -> Result<()> {
+        let minor = self.minor_version();
+        let condition = format!("all members keep their data in the format of etcd {minor}");
+
+        context
+            .wait_until(&condition, CONVERSION_TIMEOUT, stop, async || {
+                for voter in voters {
+                    check_storage_version(&voter.node, minor).await?;
+                }
+                Ok(())
+            })
+            .await
+    }
+
+    /// Makes the target version that of the cluster, which nodes get that join later.
+    async fn record_version(&self, context: &mut World, cluster: &Cluster) -> Result<()> {
+        let tag = etcd_tag(self.version());
+        if !cluster.is_etcd_alone() {
+            set_etcd_image_tag(cluster, Some(&tag)).await?;
+        }
+
+        let mut downgraded = cluster.clone();
+        downgraded.etcd_tag = Some(tag);
+        context.cluster = Some(Arc::new(downgraded));
+        context.images.etcd = Some(self.version().to_owned());
+        Ok(())
+    }
+
+    /// Restarts one member in the target version, with the same data.
+    async fn restart_member(&self, context: &World, node: &Node, stop: &Stop) -> Result<()> {
+        let version = self.version();
+        if node.role == Role::Etcd {
+            stop_etcd(node, Ending::Stop).await?;
+            replace_etcd_binary(context, node, version).await?;
+            start_etcd_again(context, node, stop).await?;
+        } else {
+            node.script(SET_TAG_IN_MANIFEST, &[&etcd_tag(version)], COMMAND_TIMEOUT)
+                .await?;
+        }
+
+        let condition = format!("etcd of {} runs {version}", node.name);
+        context
+            .wait_until(&condition, RESTART_TIMEOUT, stop, async || {
+                let status = status(node).await?;
+                if status.version != version {
+                    return Err(format!("it runs {}", status.version).into());
+                }
+                check_knows_leader(&status)
+            })
+            .await
     }
 }
 
-/// A node and the status of its member.
-type Voter = (Arc<Node>, MemberStatus);
+fn is_before_3_6(version: &Version) -> bool {
+    (version.major, version.minor) < (3, 6)
+}
 
-/// All nodes with a member.
-async fn voters(cluster: &Cluster) -> Result<Vec<Voter>> {
-    let members = members(&*via(cluster, None, None).await?)
-        .await
-        .map_err(StepError::Failed)?;
+/// Returns false after it has reported a mistake.
+fn check_can_cancel(
+    running: &Version,
+    target: &Version,
+    path: &Path,
+    findings: &mut Findings<'_>,
+) -> bool {
+    if target.minor < running.minor {
+        let message = format!(
+            "`cancel` takes the members back to the version before the downgrade, but {target} is older than {running}"
+        );
+        findings.wrong_with(
+            path,
+            message,
+            format!("write `to: {running}`, or remove `cancel`"),
+        );
+        return false;
+    }
+    true
+}
+
+/// Returns false after it has reported a mistake.
+fn check_can_downgrade(
+    running: &Version,
+    target: &Version,
+    path: &Path,
+    findings: &mut Findings<'_>,
+) -> bool {
+    if is_before_3_6(running) {
+        findings.wrong(
+            path,
+            format!("etcd {running} cannot be downgraded; this came with 3.6"),
+        );
+        return false;
+    }
+
+    let previous_minor = running.minor - 1;
+    if target.minor != previous_minor {
+        let message =
+            format!("etcd {running} can be downgraded to 3.{previous_minor}, and not to {target}");
+        let help = if target < running {
+            "add a `downgrade` to that version before it"
+        } else {
+            "to undo a downgrade, use `cancel: true`"
+        };
+        findings.wrong_with(path, message, help);
+        return false;
+    }
+    true
+}
+
+/// A node, and the status of its member before the downgrade.
+struct Voter {
+    node: Arc<Node>,
+    status: MemberStatus,
+}
+
+impl Voter {
+    fn is_leader(&self) -> bool {
+        self.status.leader == self.status.id
+    }
+}
+
+/// All nodes with a started member. Fails if there is a learner, or a member that does not answer.
+async fn find_voters(cluster: &Cluster) -> Result<Vec<Voter>> {
+    let via = choose_node_to_ask(cluster, None, None).await?;
+    let members = members(&via).await.map_err(StepError::Failed)?;
     if let Some(learner) = members.iter().find(|member| member.learner) {
         return Err(StepError::Failed(format!(
             "member {} is a learner; promote or remove it before a downgrade",
             learner.id
         )));
     }
-    let mut all = Vec::new();
-    for node in cluster.with_member().filter(|node| {
-        Member::of_node(&members, &node.name, node.address).is_some_and(Member::started)
-    }) {
-        let refused = |why: String| {
+
+    let mut voters = Vec::new();
+    for node in cluster.with_member() {
+        if !Member::of_node(&members, &node.name, node.address).is_some_and(Member::started) {
+            continue;
+        }
+        let status = status(node).await.map_err(|error| {
             StepError::Failed(format!(
-                "a downgrade needs all members, but etcd of {}: {why}",
+                "a downgrade needs all members, but etcd of {}: {error}",
                 node.name
             ))
-        };
-        all.push((node.clone(), status(node).await.map_err(refused)?));
+        })?;
+        voters.push(Voter {
+            node: node.clone(),
+            status,
+        });
     }
-    Ok(all)
+    Ok(voters)
 }
 
-/// Has an earlier task enabled this downgrade?
-async fn is_under_way(node: &Node, minor: &str) -> Result<bool> {
-    let info = &own_status(node).await?["downgradeInfo"];
-    Ok(info["enabled"] == true
-        && info["targetVersion"]
-            .as_str()
-            .is_some_and(|target| target.starts_with(minor)))
+fn newest_voter(voters: &[Voter]) -> Result<&Voter> {
+    voters
+        .iter()
+        .max_by_key(|voter| Version::parse(&voter.status.version).ok())
+        .ok_or_else(|| StepError::Failed("there is no member".into()))
 }
 
-/// Waits until all members keep their data in this version's format.
-async fn converted(world: &World, all: &[Voter], minor: &str, stop: &Stop) -> Result<()> {
-    let what = format!("all members keep their data in the format of etcd {minor}");
-    let are = async || {
-        for (node, _) in all {
-            let status = own_status(node).await.map_err(|e| e.to_string())?;
-            // 3.5 does not report it
-            if status["storageVersion"]
-                .as_str()
-                .is_some_and(|version| !version.starts_with(minor))
-            {
-                return Err(format!(
-                    "{} has the format of {}",
-                    node.name, status["storageVersion"]
-                ));
-            }
-        }
-        Ok(())
-    };
-    world.until(&what, CONVERT, stop, are).await
+async fn check_storage_version(node: &Node, minor: &str) -> Result<(), NotYet> {
+    let status = endpoint_status(node).await?;
+    let storage_version = &status["storageVersion"];
+
+    // 3.5 does not report it
+    if storage_version
+        .as_str()
+        .is_some_and(|version| !version.starts_with(minor))
+    {
+        return Err(format!("{} has the format of {storage_version}", node.name).into());
+    }
+    Ok(())
 }
 
-/// What `etcdctl endpoint status` reports of a node's own member.
-async fn own_status(node: &Node) -> Result<Value> {
-    let said = etcdctl(node, &["endpoint", "status", "--write-out", "json"]).await?;
-    let status: Option<Value> = said
+/// What `etcdctl endpoint status` reports of the node's member.
+async fn endpoint_status(node: &Node) -> Result<Value> {
+    let output = run_etcdctl(node, &["endpoint", "status", "--write-out", "json"]).await?;
+
+    match output
         .lines()
         .find_map(|line| serde_json::from_str::<Value>(line).ok())
-        .map(|all| all[0]["Status"].clone());
-    status.ok_or_else(|| StepError::Failed(format!("etcdctl on {}: {}", node.name, said.trim())))
+    {
+        Some(endpoints) => Ok(endpoints[0]["Status"].clone()),
+        None => Err(StepError::Failed(format!(
+            "etcdctl on {}: {}",
+            node.name,
+            output.trim()
+        ))),
+    }
 }

@@ -1,9 +1,13 @@
 //! Why a step failed.
 
+use std::fmt::Display;
+
 use thiserror::Error;
 
+use crate::agent::AgentError;
 use crate::cluster::node::NodeError;
 use crate::cluster::{CreateError, KubeconfigError, SelectError};
+use crate::engine::RuntimeError;
 use crate::event::StepFailure;
 use crate::fault::ArmError;
 use crate::kubeadm::KubeadmError;
@@ -12,95 +16,94 @@ use crate::sys::wait::WaitError;
 /// The result of a step, or of a part of it.
 pub type Result<T, E = StepError> = std::result::Result<T, E>;
 
-/// A failed step.
 #[derive(Debug, Error)]
 pub enum StepError {
-    /// The nodes could not be created.
     #[error(transparent)]
     Create(#[from] CreateError),
-    /// kubeadm failed.
     #[error(transparent)]
     Kubeadm(#[from] KubeadmError),
-    /// A node did not answer.
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// The kubeconfig could not be saved.
     #[error(transparent)]
     Kubeconfig(#[from] KubeconfigError),
-    /// A condition was not met in time.
     #[error(transparent)]
     Wait(#[from] WaitError),
     /// Some nodes did not join; the others did.
-    #[error("{} of {of} nodes did not join{}", failures.len(), list(.failures))]
+    #[error("{} of {node_count} nodes did not join{}", failures.len(), list_failures(.failures))]
     Joins {
-        /// Why, for each.
         failures: Vec<StepError>,
-        /// The number of nodes that should join.
-        of: usize,
+        node_count: usize,
     },
-    /// A selector matches nothing.
     #[error(transparent)]
     Select(#[from] SelectError),
-    /// The step's faults could not be prepared.
     #[error(transparent)]
     Arm(#[from] ArmError),
-    /// A command could not be started.
-    #[error("cannot start {what}: {why}")]
-    NotStarted {
-        /// The command.
-        what: String,
-        /// The system's error message.
-        why: String,
-    },
+    #[error("cannot start {command}: {reason}")]
+    NotStarted { command: String, reason: String },
     /// A step failed on some nodes.
-    #[error("{step} failed on {} of {of} nodes{}{}", failures.len(), list(.failures), not_tried(.untried))]
+    #[error("{step} failed on {} of {node_count} nodes{}{}", failures.len(), list_failures(.failures), list_untried(.untried))]
     Nodes {
-        /// The step.
         step: &'static str,
-        /// Why, for each.
         failures: Vec<StepError>,
-        /// How many nodes there are.
-        of: usize,
-        /// Nodes that were not tried.
+        node_count: usize,
         untried: Vec<String>,
     },
-    /// etcd refused a membership change.
-    #[error("{what}: {why}")]
-    Refused {
-        /// The change, and the node that was asked.
-        what: String,
-        /// etcd's error message.
-        why: String,
+    /// etcd refused a request.
+    #[error("{request}: {reason}")]
+    EtcdRefused {
+        /// What was asked, and of which node.
+        request: String,
+        reason: String,
     },
-    /// There is no folder for logs.
     #[error("no folder for the logs: say `to`, or run with --artifacts")]
-    NoFolder,
-    /// A step that creates or removes nodes was in a group.
+    NoLogFolder,
     #[error("a step that changes the nodes cannot be in a group")]
-    NotInGroup,
-    /// The step was stopped.
+    NotAllowedInGroup,
     #[error("stopped")]
     Stopped,
-    /// There is no cluster, because an earlier step failed or deleted it.
+    /// An earlier step has failed, or has deleted the cluster.
     #[error("there is no cluster")]
     NoCluster,
-    /// Anything else that went wrong.
+    /// A failure that no caller tells apart from others.
     #[error("{0}")]
     Failed(String),
 }
 
+impl From<AgentError> for StepError {
+    fn from(error: AgentError) -> Self {
+        Self::Node(error.into())
+    }
+}
+
+impl From<RuntimeError> for StepError {
+    fn from(error: RuntimeError) -> Self {
+        Self::Node(error.into())
+    }
+}
+
 impl StepError {
+    /// A [`Self::Failed`] whose message is `ACTION: CAUSE`.
+    pub(super) fn failed(action: impl Display, cause: impl Display) -> Self {
+        Self::Failed(format!("{action}: {cause}"))
+    }
+
     /// The errors that this one consists of: one for each node on which the step failed, or itself.
     pub fn failures(&self) -> Vec<StepFailure> {
-        let (headline, each) = match self {
-            Self::Joins { failures, of } => (
-                format!("{} of {of} nodes did not join", failures.len()),
+        let (headline, errors) = match self {
+            Self::Joins {
+                failures,
+                node_count,
+            } => (
+                format!("{} of {node_count} nodes did not join", failures.len()),
                 failures,
             ),
             Self::Nodes {
-                step, failures, of, ..
+                step,
+                failures,
+                node_count,
+                ..
             } => (
-                format!("{step} failed on {} of {of} nodes", failures.len()),
+                format!("{step} failed on {} of {node_count} nodes", failures.len()),
                 failures,
             ),
             _ => {
@@ -110,7 +113,9 @@ impl StepError {
                 }];
             }
         };
-        each.iter()
+
+        errors
+            .iter()
             .map(|error| StepFailure {
                 node: error.kubeadm_node(),
                 reason: format!("{headline}: {error}"),
@@ -128,16 +133,20 @@ impl StepError {
     }
 }
 
-fn not_tried(untried: &[String]) -> String {
-    if untried.is_empty() {
+fn list_untried(nodes: &[String]) -> String {
+    if nodes.is_empty() {
         String::new()
     } else {
-        format!("\n  not tried: {}", untried.join(", "))
+        format!("\n  not tried: {}", nodes.join(", "))
     }
 }
 
-fn list(failures: &[StepError]) -> String {
-    failures.iter().fold(String::new(), |text, failure| {
-        text + "\n  " + &failure.to_string()
-    })
+/// Each on an indented line.
+fn list_failures(failures: &[StepError]) -> String {
+    let mut text = String::new();
+    for failure in failures {
+        text.push_str("\n  ");
+        text.push_str(&failure.to_string());
+    }
+    text
 }

@@ -5,51 +5,45 @@ use std::time::Duration;
 use super::{Result, StepError};
 use crate::cluster::node::{Node, Role, path};
 
-/// Time limit of one command.
-const LIMIT: Duration = Duration::from_secs(20);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// In kind's images, only etcd's own container has the program.
 const ETCDCTL: &str = r#"if command -v etcdctl >/dev/null; then exec etcdctl "$@" 2>&1; fi
 exec crictl exec "$(crictl ps --name '^etcd$' -q)" etcdctl "$@" 2>&1"#;
 
 /// Runs etcdctl in a node, for its own member; returns the output.
-pub(super) async fn etcdctl(node: &Node, args: &[&str]) -> Result<String> {
-    let etcd = node.etcd();
-    let (endpoint, cert) = (
-        format!("https://{}", path::ETCD),
-        etcd.cert.unwrap_or_default(),
-    );
-    let flags = [
+pub(super) async fn run_etcdctl(node: &Node, args: &[&str]) -> Result<String> {
+    let access = node.etcd();
+    let endpoint = format!("https://{}", path::ETCD);
+    let cert = access.cert.unwrap_or_default();
+    let connection_flags = [
         "--endpoints",
         &endpoint,
         "--cacert",
-        &etcd.ca,
+        &access.ca,
         "--cert",
         &cert,
         "--key",
-        &etcd.key,
+        &access.key,
     ];
-    let all: Vec<&str> = args.iter().copied().chain(flags).collect();
-    let said = match node.role {
+    let all_args = [args, &connection_flags].concat();
+
+    let result = match node.role {
         Role::Etcd => {
-            node.said(&[&["etcdctl"], &all[..]].concat(), "", LIMIT)
-                .await
+            let argv = [&["etcdctl"], all_args.as_slice()].concat();
+            node.said(&argv, "", COMMAND_TIMEOUT).await
         }
-        Role::ControlPlane | Role::Worker => node.script(ETCDCTL, &all, LIMIT).await,
+        Role::ControlPlane | Role::Worker => node.script(ETCDCTL, &all_args, COMMAND_TIMEOUT).await,
     };
-    said.map_err(|error| {
-        let text = error.to_string();
-        StepError::Failed(format!(
-            "etcdctl {} on {}: {}",
-            args.join(" "),
-            node.name,
-            error_in(&text)
-        ))
+
+    result.map_err(|error| {
+        let command = format!("etcdctl {} on {}", args.join(" "), node.name);
+        StepError::failed(command, extract_error(&error.to_string()))
     })
 }
 
 /// The error in the output of one of etcd's programs, which also contains log lines.
-pub(super) fn error_in(output: &str) -> &str {
+pub(super) fn extract_error(output: &str) -> &str {
     output
         .lines()
         .find_map(|line| line.strip_prefix("Error: "))

@@ -1,14 +1,18 @@
 //! `exec`: runs a command in nodes.
 
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Result, RunStep, Shape, StepError, TaskContext, World, each};
+use super::{
+    Concurrency, PlannedCluster, Result, RunStep, StepError, TaskContext, World, for_each_node,
+};
 use crate::agent::{AgentError, Output, Pipe};
 use crate::cluster::node::Node;
 use crate::cluster::{Empty, Topology, look_up, select};
 use crate::event::Event;
-use crate::fault::{EtcdCall, FaultPoints};
+use crate::fault::{EtcdMethod, FaultPoints};
 use crate::sys::redact::Redactor;
 use crate::sys::shell;
 use crate::workflow::{Findings, Named, Path, Scalar, Selector};
@@ -54,6 +58,8 @@ pub struct Exec {
 /// A command in a node.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
+#[schemars(rename = "Command")]
+// RENAME: ExecCommand
 pub enum Command {
     /// A program and its arguments.
     Command(Vec<String>),
@@ -64,6 +70,8 @@ pub enum Command {
 /// Requirements for the output (both streams together).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
+#[schemars(rename = "OutputWanted")]
+// RENAME: OutputRequirements
 pub struct OutputWanted {
     /// Texts that must be in it; a text may span several lines.
     #[serde(default)]
@@ -75,47 +83,67 @@ pub struct OutputWanted {
 
 impl RunStep for Exec {
     fn describe(&self) -> String {
-        let what = match &self.command {
-            Command::Command(words) => shell::short(words),
-            Command::Script(script) if script.lines().count() == 1 => {
-                "a script of 1 line".to_owned()
-            }
-            Command::Script(script) => format!("a script of {} lines", script.lines().count()),
+        let command = match &self.command {
+            Command::Command(argv) => shell::short(argv),
+            Command::Script(script) => match script.lines().count() {
+                1 => "a script of 1 line".to_owned(),
+                lines => format!("a script of {lines} lines"),
+            },
         };
-        let code = if self.exit_code == 0 {
-            String::new()
-        } else {
-            format!(", exit code {} expected", self.exit_code)
+        let exit_code = match self.exit_code {
+            0 => String::new(),
+            code => format!(", exit code {code} expected"),
         };
-        format!("run {what} in {}{code}", self.nodes)
+        format!("run {command} in {}{exit_code}", self.nodes)
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
         // any program may call kubeadm
         Some(FaultPoints {
-            calls: EtcdCall::ALL,
+            calls: EtcdMethod::ALL,
             ..FaultPoints::default()
         })
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         look_up(
             &self.nodes,
             &cluster.topology,
             Empty::Allowed(self.allow_empty),
-            &at.key("nodes"),
+            &path.key("nodes"),
             findings,
         );
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
         let nodes = select(&cluster, &self.nodes, self.allow_empty).await?;
-        let redact = world.redactor();
-        each("exec", &nodes, self.parallel, task.stop, async |node| {
-            self.run_on(node, world, task, &redact).await
+        let redactor = context.redactor();
+
+        let concurrency = Concurrency::parallel_if(self.parallel);
+        for_each_node("exec", &nodes, concurrency, task.stop, async |node| {
+            self.run_on(node, context, task, &redactor).await
         })
         .await
+    }
+}
+
+impl Command {
+    fn argv(&self) -> Vec<String> {
+        match self {
+            Self::Command(argv) => argv.clone(),
+            Self::Script(script) => ["bash", "-euo", "pipefail", "-c", script]
+                .map(str::to_owned)
+                .into(),
+        }
+    }
+
+    /// How errors name the command on this node.
+    fn label(&self, node: &Node, redactor: &Redactor) -> String {
+        match self {
+            Self::Command(argv) => format!("{} on {}", redactor.apply(&argv.join(" ")), node.name),
+            Self::Script(_) => format!("the script on {}", node.name),
+        }
     }
 }
 
@@ -123,46 +151,34 @@ impl Exec {
     async fn run_on(
         &self,
         node: &Node,
-        world: &World,
+        context: &World,
         task: &TaskContext<'_>,
-        redact: &Redactor,
+        redactor: &Redactor,
     ) -> Result<()> {
-        let (argv, what) = match &self.command {
-            Command::Command(argv) => (
-                argv.clone(),
-                format!("{} on {}", redact.apply(&argv.join(" ")), node.name),
-            ),
-            Command::Script(script) => (
-                ["bash", "-euo", "pipefail", "-c", script]
-                    .map(str::to_owned)
-                    .into(),
-                format!("the script on {}", node.name),
-            ),
-        };
-        let program = argv.first().cloned().unwrap_or_default();
-        let env = self
-            .env
-            .0
-            .iter()
-            .map(|(name, value)| (name.clone(), value.0.clone()))
-            .collect();
-        let mut process = node.command(argv, env);
-        let (mut out, mut err) = (redact.lines(), redact.lines());
-        let mut search = Search::new(self.output.as_ref());
-        let how = loop {
-            let Some(output) = process.next_or_stop(task.stop).await else {
-                return Err(StepError::Stopped);
-            };
-            match output {
+        let label = self.command.label(node, redactor);
+        let mut process = node.command(self.command.argv(), self.env_vars());
+
+        let mut stdout_redactor = redactor.lines();
+        let mut stderr_redactor = redactor.lines();
+        let mut search = OutputSearch::new(self.output.as_ref());
+        let wrong_exit = loop {
+            match process
+                .next_or_stop(task.stop)
+                .await
+                .ok_or(StepError::Stopped)?
+            {
                 Ok(Output::Line {
-                    pipe, text, more, ..
+                    pipe,
+                    text,
+                    more: continues,
+                    ..
                 }) => {
-                    search.line(&text, more);
+                    search.scan(&text, continues);
                     let line = match pipe {
-                        Pipe::Out => out.piece(&text, more),
-                        Pipe::Err => err.piece(&text, more),
+                        Pipe::Out => stdout_redactor.piece(&text, continues),
+                        Pipe::Err => stderr_redactor.piece(&text, continues),
                     };
-                    world.events.publish(Event::Output {
+                    context.events.publish(Event::Output {
                         index: task.index,
                         node: node.name.clone(),
                         error: pipe == Pipe::Err,
@@ -172,98 +188,133 @@ impl Exec {
                 Ok(Output::Exited { .. }) if process.is_stopped() => {
                     return Err(StepError::Stopped);
                 }
-                Ok(Output::Exited {
-                    code: Some(code), ..
-                }) => {
-                    break (code != i32::from(self.exit_code)).then(|| format!("exit code {code}"));
+                Ok(Output::Exited { code, signal }) => {
+                    break self.describe_wrong_exit(code, signal);
                 }
-                Ok(Output::Exited { code: None, signal }) => {
-                    break Some(format!("killed by signal {}", signal.unwrap_or(0)));
-                }
-                Err(AgentError::Refused { why, .. }) => {
-                    let why = why
-                        .strip_prefix(&format!("cannot start {program}: "))
-                        .unwrap_or(&why)
-                        .to_owned();
-                    return Err(StepError::NotStarted { what, why });
-                }
-                Err(e @ (AgentError::Lost { .. } | AgentError::Late { .. })) => {
-                    return Err(StepError::Failed(format!("{what}: {e}")));
-                }
+                Err(error) => return Err(self.to_step_error(error, label)),
             }
         };
-        let expected = |how: String| {
-            if self.exit_code == 0 {
-                how
-            } else {
-                format!("{how}, expected {}", self.exit_code)
-            }
-        };
-        let how = how
-            .map(expected)
-            .into_iter()
-            .chain(search.wrong())
-            .collect::<Vec<_>>()
-            .join("; ");
-        if how.is_empty() {
+
+        let mut problems = search.unmet_requirements();
+        if let Some(wrong_exit) = wrong_exit {
+            problems.insert(0, wrong_exit);
+        }
+        if problems.is_empty() {
             Ok(())
         } else {
-            Err(StepError::Failed(format!("{what}: {how}")))
+            Err(StepError::failed(label, problems.join("; ")))
+        }
+    }
+
+    fn env_vars(&self) -> BTreeMap<String, String> {
+        self.env
+            .0
+            .iter()
+            .map(|(name, value)| (name.clone(), value.0.clone()))
+            .collect()
+    }
+
+    /// `None` if the command has the expected exit code.
+    fn describe_wrong_exit(&self, code: Option<i32>, signal: Option<i32>) -> Option<String> {
+        let actual = match code {
+            Some(code) if code == i32::from(self.exit_code) => return None,
+            Some(code) => format!("exit code {code}"),
+            None => format!("killed by signal {}", signal.unwrap_or(0)),
+        };
+
+        match self.exit_code {
+            0 => Some(actual),
+            expected => Some(format!("{actual}, expected {expected}")),
+        }
+    }
+
+    fn to_step_error(&self, error: AgentError, label: String) -> StepError {
+        match error {
+            AgentError::Refused { why: message, .. } => {
+                // The agent's reply names the program, and so does the label. The protocol has no field for the reason alone.
+                let program = self.command.argv().into_iter().next().unwrap_or_default();
+                let reason = message
+                    .strip_prefix(&format!("cannot start {program}: "))
+                    .unwrap_or(&message);
+                StepError::NotStarted {
+                    command: label,
+                    reason: reason.to_owned(),
+                }
+            }
+            AgentError::Lost { .. } | AgentError::Late { .. } => StepError::failed(label, error),
         }
     }
 }
 
 /// Searches for texts while lines arrive, so that the output need not be kept.
-struct Search<'a> {
-    /// Each text, whether the output must contain it, and whether it does.
-    texts: Vec<(&'a str, bool, bool)>,
+struct OutputSearch<'a> {
+    required: Vec<SearchedText<'a>>,
+    forbidden: Vec<SearchedText<'a>>,
     /// The end of earlier lines, because a text may span several lines.
-    before: String,
+    tail: String,
 }
 
-impl<'a> Search<'a> {
-    fn new(wanted: Option<&'a OutputWanted>) -> Self {
-        let lists = wanted
-            .into_iter()
-            .flat_map(|wanted| [(&wanted.contains, true), (&wanted.lacks, false)]);
-        let texts = lists
-            .flat_map(|(list, wanted)| list.iter().map(move |text| (text.as_str(), wanted, false)));
-        Self {
-            texts: texts.collect(),
-            before: String::new(),
-        }
-    }
+struct SearchedText<'a> {
+    text: &'a str,
+    is_found: bool,
+}
 
-    fn line(&mut self, line: &str, more: bool) {
-        self.before.push_str(line);
-        if !more {
-            self.before.push('\n');
-        }
-        let mut longest = 0;
-        for (text, _, found) in &mut self.texts {
-            *found |= self.before.contains(*text);
-            longest = longest.max(text.len());
-        }
-        let cut = self
-            .before
-            .floor_char_boundary(self.before.len().saturating_sub(longest));
-        self.before.drain(..cut);
-    }
-
-    /// The requirements that are not met.
-    fn wrong(&self) -> Vec<String> {
-        let wrong = self
-            .texts
+impl<'a> SearchedText<'a> {
+    fn list(texts: &'a [String]) -> Vec<Self> {
+        texts
             .iter()
-            .filter(|(_, wanted, found)| wanted != found);
-        wrong
-            .map(|(text, wanted, _)| {
-                format!(
-                    "its output {} {text:?}",
-                    if *wanted { "lacks" } else { "contains" }
-                )
+            .map(|text| Self {
+                text,
+                is_found: false,
             })
             .collect()
+    }
+}
+
+impl<'a> OutputSearch<'a> {
+    fn new(requirements: Option<&'a OutputWanted>) -> Self {
+        let mut search = Self {
+            required: Vec::new(),
+            forbidden: Vec::new(),
+            tail: String::new(),
+        };
+        if let Some(requirements) = requirements {
+            search.required = SearchedText::list(&requirements.contains);
+            search.forbidden = SearchedText::list(&requirements.lacks);
+        }
+        search
+    }
+
+    /// `continues`: this is a piece of a long line, and not its end.
+    fn scan(&mut self, line: &str, continues: bool) {
+        self.tail.push_str(line);
+        if !continues {
+            self.tail.push('\n');
+        }
+
+        let mut max_length = 0;
+        for searched in self.required.iter_mut().chain(&mut self.forbidden) {
+            searched.is_found |= self.tail.contains(searched.text);
+            max_length = max_length.max(searched.text.len());
+        }
+
+        let excess = self.tail.len().saturating_sub(max_length);
+        self.tail.drain(..self.tail.floor_char_boundary(excess));
+    }
+
+    fn unmet_requirements(&self) -> Vec<String> {
+        let mut messages = Vec::new();
+        for required in &self.required {
+            if !required.is_found {
+                messages.push(format!("its output lacks {:?}", required.text));
+            }
+        }
+        for forbidden in &self.forbidden {
+            if forbidden.is_found {
+                messages.push(format!("its output contains {:?}", forbidden.text));
+            }
+        }
+        messages
     }
 }
 
@@ -271,60 +322,67 @@ impl<'a> Search<'a> {
 mod tests {
     use super::*;
 
-    fn wrong(contains: &[&str], lacks: &[&str], lines: &[&str]) -> Vec<String> {
-        let owned = |all: &[&str]| all.iter().map(|text| (*text).to_owned()).collect();
-        let wanted = OutputWanted {
-            contains: owned(contains),
-            lacks: owned(lacks),
+    fn unmet_requirements(contains: &[&str], lacks: &[&str], lines: &[&str]) -> Vec<String> {
+        let requirements = OutputWanted {
+            contains: contains.iter().map(ToString::to_string).collect(),
+            lacks: lacks.iter().map(ToString::to_string).collect(),
         };
-        let mut search = Search::new(Some(&wanted));
+
+        let mut search = OutputSearch::new(Some(&requirements));
         for line in lines {
-            search.line(line, false);
+            search.scan(line, false);
         }
-        search.wrong()
+        search.unmet_requirements()
     }
 
     #[test]
     fn a_text_is_found_where_a_long_line_was_cut() {
-        let wanted = OutputWanted {
+        let requirements = OutputWanted {
             contains: vec!["across the cut".into()],
             lacks: vec!["the\ncut".into()],
         };
-        let mut search = Search::new(Some(&wanted));
-        search.line("it lies across the", true);
-        search.line(" cut, all of it", false);
-        assert_eq!(search.wrong(), [""; 0]);
+        let mut search = OutputSearch::new(Some(&requirements));
+
+        search.scan("it lies across the", true);
+        search.scan(" cut, all of it", false);
+
+        assert_eq!(search.unmet_requirements(), [""; 0]);
     }
 
     #[test]
     fn texts_are_found_in_and_over_lines_wherever_they_stand() {
         let lines = ["first ä", "second", "third"];
         assert_eq!(
-            wrong(&["irst", "ä\nsec", "third"], &["fourth"], &lines),
+            unmet_requirements(&["irst", "ä\nsec", "third"], &["fourth"], &lines),
             [""; 0]
         );
         assert_eq!(
-            wrong(&["fourth"], &["second\nthi"], &lines),
+            unmet_requirements(&["fourth"], &["second\nthi"], &lines),
             [
                 "its output lacks \"fourth\"",
                 "its output contains \"second\\nthi\""
             ]
         );
-        assert_eq!(wrong(&["x"], &["x"], &[]), ["its output lacks \"x\""]);
+        assert_eq!(
+            unmet_requirements(&["x"], &["x"], &[]),
+            ["its output lacks \"x\""]
+        );
     }
 
     #[test]
     fn an_early_text_is_not_forgotten_and_little_is_kept() {
-        let wanted = OutputWanted {
+        let requirements = OutputWanted {
             contains: vec!["early".into()],
             lacks: Vec::new(),
         };
-        let mut search = Search::new(Some(&wanted));
-        search.line("early", false);
+        let mut search = OutputSearch::new(Some(&requirements));
+
+        search.scan("early", false);
         for _ in 0..1000 {
-            search.line("ä line of some length", false);
+            search.scan("ä line of some length", false);
         }
-        assert_eq!(search.wrong(), [""; 0]);
-        assert!(search.before.len() < 10, "{:?}", search.before);
+
+        assert_eq!(search.unmet_requirements(), [""; 0]);
+        assert!(search.tail.len() < 10, "{:?}", search.tail);
     }
 }

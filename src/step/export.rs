@@ -25,35 +25,36 @@ pub struct Export {
 
 impl RunStep for Export {
     fn describe(&self) -> String {
-        let to = self
-            .to
-            .as_ref()
-            .map_or_else(|| "the artifacts".to_owned(), |to| to.display().to_string());
-        format!("write the nodes' logs to {to}")
+        match &self.to {
+            Some(dir) => format!("write the nodes' logs to {}", dir.display()),
+            None => "write the nodes' logs to the artifacts".to_owned(),
+        }
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
         None
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
         let dir = self
             .to
             .as_ref()
-            .or(world.logs.as_ref())
-            .ok_or(StepError::NoFolder)?;
-        let missing = tokio::select! {
-            missing = cluster.export_logs(dir) => missing,
+            .or(context.logs.as_ref())
+            .ok_or(StepError::NoLogFolder)?;
+
+        let unreadable_logs = tokio::select! {
+            unreadable_logs = cluster.export_logs(dir) => unreadable_logs,
             () = task.stop.soft.cancelled() => return Err(StepError::Stopped),
         };
-        world
+
+        context
             .events
             .note(format!("logs of the nodes are in {}", dir.display()));
-        if !missing.is_empty() {
-            world.events.warn(format!(
+        if !unreadable_logs.is_empty() {
+            context.events.warn(format!(
                 "some logs could not be read: {}",
-                missing.join("; ")
+                unreadable_logs.join("; ")
             ));
         }
         Ok(())

@@ -8,42 +8,65 @@ use super::{Result, StepError};
 use crate::cluster::node::Node;
 use crate::sys::stop::Stop;
 
-/// Runs on all nodes in parallel, or one after the other until the first failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Concurrency {
+    /// One node after the other, until the first failure.
+    Sequential,
+    Parallel,
+}
+
+impl Concurrency {
+    pub(super) fn parallel_if(parallel: bool) -> Self {
+        if parallel {
+            Self::Parallel
+        } else {
+            Self::Sequential
+        }
+    }
+}
+
+/// Runs `work` on the nodes. `step` is the name in the error.
 ///
 /// # Errors
-/// [`StepError::Nodes`] with a failure for each node, and the nodes that were not tried.
-pub(super) async fn each(
+/// [`StepError::Nodes`] with a failure for each node, and the nodes that were not tried. For a single node, its own error.
+pub(super) async fn for_each_node(
     step: &'static str,
     nodes: &[Arc<Node>],
-    at_once: bool,
+    concurrency: Concurrency,
     stop: &Stop,
     work: impl AsyncFn(&Node) -> Result<()>,
 ) -> Result<()> {
     let mut failures = Vec::new();
     let mut untried = Vec::new();
-    if at_once {
-        let ended = join_all(nodes.iter().map(|node| work(node))).await;
-        failures.extend(ended.into_iter().filter_map(Result::err));
-    } else {
-        for node in nodes {
-            if stop.soft.is_cancelled() {
-                return Err(StepError::Stopped);
-            }
-            if failures.is_empty() {
-                failures.extend(work(node).await.err());
-            } else {
-                untried.push(node.name.clone());
+    match concurrency {
+        Concurrency::Parallel => {
+            let results = join_all(nodes.iter().map(|node| work(node))).await;
+            failures.extend(results.into_iter().filter_map(Result::err));
+        }
+        Concurrency::Sequential => {
+            for node in nodes {
+                if stop.soft.is_cancelled() {
+                    return Err(StepError::Stopped);
+                }
+                if !failures.is_empty() {
+                    untried.push(node.name.clone());
+                } else if let Err(error) = work(node).await {
+                    failures.push(error);
+                }
             }
         }
     }
-    match (failures.len(), nodes.len()) {
-        (0, _) => Ok(()),
-        (1, 1) => Err(failures.remove(0)),
-        (_, of) => Err(StepError::Nodes {
+
+    if failures.is_empty() {
+        Ok(())
+    } else if nodes.len() == 1 {
+        Err(failures.remove(0))
+    } else {
+        Err(StepError::Nodes {
             step,
             failures,
-            of,
+            node_count: nodes.len(),
             untried,
-        }),
+        })
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use semver::Version;
 
+use super::versions::parse_etcd_version;
 use crate::cluster::node::Role;
 use crate::cluster::{Empty, Topology, look_up, short};
 use crate::image::default_versions;
@@ -11,208 +12,222 @@ use crate::workflow::{ClusterSpec, Findings, Path, Selector};
 
 /// What must exist before a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Needs {
-    /// Nothing.
+pub(crate) enum Prerequisite {
     Nothing,
-    /// The nodes.
     Nodes,
     /// A cluster that `init` has initialized.
-    Init,
-    /// The same, with Kubernetes.
+    InitializedCluster,
+    /// An initialized cluster with Kubernetes.
     Kubernetes,
-    /// The same, and nobody else adds and removes its control planes.
-    OwnControlPlanes,
-    /// The same as `Init`, with only etcd.
-    EtcdAlone,
+    /// An initialized cluster with Kubernetes, whose control planes nobody else adds and removes.
+    UnmanagedKubernetes,
+    /// An initialized cluster with only etcd.
+    EtcdOnly,
+}
+
+/// How far a cluster has come. Each stage includes the earlier ones.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    #[default]
+    NotCreated,
+    Created,
+    Initialized,
+    ManagedByClusterApi,
 }
 
 /// The cluster when a task starts.
 #[derive(Clone, Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
-pub(crate) struct Shape {
+pub(crate) struct PlannedCluster {
     /// Its nodes, whether created or not.
     pub(crate) topology: Topology,
-    /// Are they created?
-    pub(crate) created: bool,
-    /// Has `init` run?
-    pub(crate) initialized: bool,
-    /// Does Cluster API manage it?
-    pub(crate) managed: bool,
-    /// The version of Cluster API's managers, also after a `delete`: a run has one image of them.
-    pub(crate) managers: Option<String>,
-    /// Has `backup` run?
+    stage: Stage,
+    /// Kept after a `delete`: a run has one image of Cluster API's managers.
+    pub(super) cluster_api_version: Option<String>,
     pub(crate) has_backup: bool,
     /// Nodes that will have joined.
     pub(crate) joined: BTreeSet<(Role, u8)>,
     /// Nodes that will have joined or tried to.
-    pub(crate) tried: BTreeSet<(Role, u8)>,
+    pub(super) tried_to_join: BTreeSet<(Role, u8)>,
     /// The control planes' versions of Kubernetes, if the file names them.
-    pub(crate) kubernetes: BTreeMap<(Role, u8), String>,
-    /// The etcd versions whose images the nodes have; the members run the last one. An empty text is a version that the file does not name.
-    pub(crate) etcd: Vec<String>,
+    pub(super) kubernetes_versions: BTreeMap<(Role, u8), String>,
+    /// The etcd versions whose images the nodes have; the members run the last one. `None` is a version that the file does not name.
+    etcd_versions: Vec<Option<String>>,
 }
 
-/// The minor version of `v1.36.3` or `1.36`.
-pub(super) fn minor(version: &str) -> Option<u64> {
-    version
-        .trim_start_matches('v')
-        .strip_prefix("1.")?
-        .split('.')
-        .next()?
-        .parse()
-        .ok()
-}
-
-/// A version of etcd such as `3.6.16` or `v3.6.16`.
-pub(super) fn etcd_version(text: &str) -> Option<Version> {
-    Version::parse(text.trim_start_matches('v'))
-        .ok()
-        .filter(|version| version.major == 3 && (1..100).contains(&version.minor))
-}
-
-impl Shape {
-    /// The cluster before its nodes are created.
-    pub(crate) fn not_created(topology: &Topology) -> Self {
-        Self {
+impl PlannedCluster {
+    /// The cluster before its nodes are created, with the versions that the file names.
+    pub(crate) fn new(topology: &Topology, spec: &ClusterSpec) -> Self {
+        let mut cluster = Self {
             topology: topology.clone(),
-            etcd: vec![String::new()],
             ..Self::default()
+        };
+
+        for node in &topology.nodes {
+            if node.role == Role::ControlPlane
+                && let Some(version) = node.version.as_ref().or(spec.kubernetes.as_ref())
+            {
+                cluster
+                    .kubernetes_versions
+                    .insert((node.role, node.number()), version.clone());
+            }
         }
+
+        let default_etcd = topology.is_etcd_alone().then_some(default_versions::ETCD);
+        cluster.record_etcd_version(spec.etcd.version.as_deref().or(default_etcd));
+        cluster
     }
 
-    /// Records that the cluster is deleted.
-    pub(crate) fn delete(&mut self) {
+    pub(crate) fn is_initialized(&self) -> bool {
+        self.stage >= Stage::Initialized
+    }
+
+    pub(super) fn is_managed_by_cluster_api(&self) -> bool {
+        self.stage == Stage::ManagedByClusterApi
+    }
+
+    /// `None` if the file does not name it.
+    pub(super) fn running_etcd_version(&self) -> Option<Version> {
+        parse_etcd_version(self.etcd_versions.last()?.as_deref()?)
+    }
+
+    /// False only if it is certain that the nodes do not have it.
+    pub(super) fn may_have_etcd_image(&self, version: &Version) -> bool {
+        let version = version.to_string();
+        self.etcd_versions.iter().any(|installed| {
+            installed
+                .as_ref()
+                .is_none_or(|installed| *installed == version)
+        })
+    }
+
+    /// Has no effect if the cluster is further already.
+    pub(super) fn advance_to(&mut self, stage: Stage) {
+        self.stage = self.stage.max(stage);
+    }
+
+    /// Records that the members run this version from now on.
+    pub(super) fn record_etcd_version(&mut self, version: Option<&str>) {
+        let named_version = version.filter(|version| !version.is_empty());
+        self.etcd_versions.push(named_version.map(str::to_owned));
+    }
+
+    pub(super) fn record_joins(&mut self, nodes: &BTreeSet<(Role, u8)>) {
+        self.joined.extend(nodes);
+        self.tried_to_join.extend(nodes);
+    }
+
+    pub(super) fn record_deletion(&mut self) {
         *self = Self {
-            managers: self.managers.take(),
-            ..Self::not_created(&self.topology)
+            topology: self.topology.clone(),
+            cluster_api_version: self.cluster_api_version.take(),
+            etcd_versions: vec![None],
+            ..Self::default()
         };
     }
 
-    /// The cluster before its nodes are created, with the versions that the file names.
-    pub(crate) fn planned(topology: &Topology, spec: &ClusterSpec) -> Self {
-        let versions = topology
-            .nodes
-            .iter()
-            .filter(|node| node.role == Role::ControlPlane);
-        let versions = versions.filter_map(|node| {
-            Some((
-                (node.role, node.number()),
-                node.version.clone().or(spec.kubernetes.clone())?,
-            ))
-        });
-        let default_etcd = topology
-            .is_etcd_alone()
-            .then(|| default_versions::ETCD.to_owned());
-        Self {
-            kubernetes: versions.collect(),
-            etcd: vec![
-                spec.etcd
-                    .version
-                    .clone()
-                    .or(default_etcd)
-                    .unwrap_or_default(),
-            ],
-            ..Self::not_created(topology)
-        }
-    }
-
-    /// Records that these nodes join.
-    pub(crate) fn join(&mut self, nodes: &BTreeSet<(Role, u8)>) {
-        self.joined.extend(nodes);
-        self.tried.extend(nodes);
-    }
-
-    /// Reports selected nodes that are workers, with the reason why these cannot be meant, or that have not joined.
-    pub(super) fn only_control_planes(
+    /// Reports selected nodes that are workers, with `message_for_workers`, or that have not joined.
+    pub(super) fn check_joined_control_planes(
         &self,
         nodes: &Selector,
-        why: &str,
-        at: &Path,
+        message_for_workers: &str,
+        path: &Path,
         findings: &mut Findings<'_>,
     ) {
-        let selected = look_up(nodes, &self.topology, Empty::Never, at, findings);
+        let selected = look_up(nodes, &self.topology, Empty::Never, path, findings);
         if selected.workers() > 0 {
-            findings.wrong_with(at, why, "select control planes only");
+            findings.wrong_with(path, message_for_workers, "select control planes only");
         } else {
-            self.must_have_joined(&selected.nodes, at, findings);
+            self.check_joined(&selected.nodes, path, findings);
         }
     }
 
     /// Reports nodes that no earlier task has let join.
-    pub(super) fn must_have_joined(
+    pub(super) fn check_joined(
         &self,
         nodes: &BTreeSet<(Role, u8)>,
-        at: &Path,
+        path: &Path,
         findings: &mut Findings<'_>,
     ) {
-        let others: Vec<String> = nodes
-            .difference(&self.tried)
-            .map(|node| short(*node))
+        if !self.is_initialized() || self.topology.is_etcd_alone() {
+            return;
+        }
+
+        let not_joined: Vec<String> = nodes
+            .difference(&self.tried_to_join)
+            .copied()
+            .map(short)
             .collect();
-        if !others.is_empty() && self.initialized && !self.topology.is_etcd_alone() {
-            let what = format!("{} has not joined at this point", others.join(", "));
+        if !not_joined.is_empty() {
+            let message = format!("{} has not joined at this point", not_joined.join(", "));
             findings.wrong_with(
-                at,
-                what,
+                path,
+                message,
                 "add a task with `join` before it, or select nodes that have joined",
             );
         }
     }
 
     /// Reports what the step `key` needs and does not have. Returns false if it can never run on this cluster.
-    pub(crate) fn has(
+    pub(crate) fn check_prerequisite(
         &self,
-        needs: Needs,
+        prerequisite: Prerequisite,
         key: &str,
-        at: &Path,
+        path: &Path,
         findings: &mut Findings<'_>,
     ) -> bool {
-        match (needs, self.topology.is_etcd_alone()) {
-            (Needs::Kubernetes | Needs::OwnControlPlanes, true) => {
-                let what = format!("`{key}` needs Kubernetes, but this cluster has only etcd");
+        let is_etcd_only = self.topology.is_etcd_alone();
+        match prerequisite {
+            Prerequisite::Nothing => true,
+            Prerequisite::Nodes => {
+                if self.stage == Stage::NotCreated {
+                    findings.wrong_with(
+                        path,
+                        format!("`{key}` needs nodes"),
+                        "add a task with `create` or `init` before it",
+                    );
+                }
+                true
+            }
+            Prerequisite::Kubernetes | Prerequisite::UnmanagedKubernetes if is_etcd_only => {
+                let message = format!("`{key}` needs Kubernetes, but this cluster has only etcd");
                 findings.wrong_with(
-                    at,
-                    what,
+                    path,
+                    message,
                     "with only etcd, use `member`, or `wait` until `running` or `voter`",
                 );
-                return false;
+                false
             }
-            (Needs::EtcdAlone, false) => {
-                let what = format!(
+            Prerequisite::EtcdOnly if !is_etcd_only => {
+                let message = format!(
                     "`{key}` is for clusters with only etcd; in this one, kubeadm adds and removes members"
                 );
                 findings.wrong_with(
-                    at,
-                    what,
+                    path,
+                    message,
                     "use `join`, `reset` or `scale`, or set `cluster: {etcd: {members: 1}}`",
                 );
-                return false;
+                false
             }
-            (Needs::Nodes, _) if !self.created => {
-                findings.wrong_with(
-                    at,
-                    format!("`{key}` needs nodes"),
-                    "add a task with `create` or `init` before it",
-                );
-            }
-            (Needs::Init | Needs::Kubernetes | Needs::OwnControlPlanes | Needs::EtcdAlone, _)
-                if !self.initialized =>
-            {
-                findings.wrong_with(
-                    at,
-                    format!("`{key}` needs an initialized cluster"),
-                    "add a task with `init` before it",
-                );
-            }
-            (Needs::OwnControlPlanes, _) if self.managed => {
-                let what = format!(
+            Prerequisite::UnmanagedKubernetes if self.is_managed_by_cluster_api() => {
+                let message = format!(
                     "Cluster API manages these control planes, and would undo what `{key}` does"
                 );
-                findings.wrong_with(at, what, "change them with `capi`");
-                return false;
+                findings.wrong_with(path, message, "change them with `capi`");
+                false
             }
-            _ => {}
+            Prerequisite::InitializedCluster
+            | Prerequisite::Kubernetes
+            | Prerequisite::UnmanagedKubernetes
+            | Prerequisite::EtcdOnly => {
+                if !self.is_initialized() {
+                    findings.wrong_with(
+                        path,
+                        format!("`{key}` needs an initialized cluster"),
+                        "add a task with `init` before it",
+                    );
+                }
+                true
+            }
         }
-        true
     }
 }

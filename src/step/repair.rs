@@ -3,27 +3,31 @@
 //! `kubeadm reset` is not enough: without a Node object it finds no configuration, and leaves the member in etcd (seen with
 //! 1.36.3). The next join from the same address would reuse that member, but a member that had started must not return without its data.
 
-use std::sync::Arc;
+use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::member::retry;
-use super::residue::own;
-use super::{Needs, Result, RunStep, Shape, StepError, TaskContext, World, each, left_by, reset};
+use super::member::{ChangeRequest, choose_node_to_ask};
+use super::reset::{delete_node_object, run_kubeadm_reset};
+use super::residue::{find_member, residue_of};
+use super::{
+    Concurrency, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World,
+    for_each_node, members, with_prefix,
+};
 use crate::agent::MemberChange;
 use crate::cluster::node::{Node, Role};
-use crate::cluster::{Cluster, Empty, FIRST, Topology, look_up, select};
-use crate::event::Member;
+use crate::cluster::{Cluster, Empty, FIRST, Topology, look_up, select, status};
 use crate::event::upstream::etcd;
-use crate::fault::{EtcdCall, FaultPoints};
+use crate::event::{Member, MemberId};
+use crate::fault::FaultPoints;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, Path, Residue, Selector};
 
 /// How long to retry a removal that etcd refuses: it requires connections to be 5 s old.
-const WITHIN: Duration = Duration::from_secs(30);
+const REMOVAL_RETRY_TIME: Duration = Duration::from_secs(30);
 
 /// Removes the remains of failed joins, so that the next join succeeds.
 ///
@@ -45,214 +49,254 @@ pub struct Repair {
 }
 
 impl RunStep for Repair {
-    fn needs(&self) -> Needs {
-        Needs::Kubernetes
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::Kubernetes
     }
 
     fn describe(&self) -> String {
-        let nodes = self
-            .nodes
-            .as_ref()
-            .map(|nodes| format!(" of {nodes}"))
-            .unwrap_or_default();
+        let nodes = with_prefix(" of ", self.nodes.as_ref());
         format!("remove the remains of failed joins{nodes}")
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
-        Some(FaultPoints {
-            calls: EtcdCall::ALL,
-            phases: true,
-            kubeadm_on: None,
-        })
+        Some(FaultPoints::ANY)
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let selected = match &self.nodes {
             Some(nodes) => look_up(
                 nodes,
                 &cluster.topology,
                 Empty::Allowed(self.allow_empty),
-                &at.key("nodes"),
+                &path.key("nodes"),
                 findings,
             ),
             None => cluster.topology.selected(&Selector::all()),
         };
+
         cluster
             .joined
             .retain(|node| *node == FIRST || !selected.nodes.contains(node));
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
-        let failed = |node: &Node| {
-            world
-                .observer
-                .as_ref()
-                .is_some_and(|observer| observer.look(|state| state.join_failed(&node.name)))
-        };
-        let nodes = match &self.nodes {
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
+        let candidates = match &self.nodes {
             Some(selector) => select(&cluster, selector, self.allow_empty).await?,
-            None => cluster
-                .nodes
-                .iter()
-                .filter(|node| failed(node))
-                .cloned()
-                .collect(),
+            None => cluster.nodes.clone(),
         };
-        let (broken, fine): (Vec<Arc<Node>>, Vec<Arc<Node>>) =
-            nodes.into_iter().partition(|node| failed(node));
-        for node in fine {
-            world.events.note(format!(
-                "nothing to repair on {}: its last join did not fail",
-                node.name
-            ));
+
+        let mut broken = Vec::new();
+        for node in candidates {
+            if has_failed_join(context, &node) {
+                broken.push(node);
+            } else if self.nodes.is_some() {
+                context.events.note(format!(
+                    "nothing to repair on {}: its last join did not fail",
+                    node.name
+                ));
+            }
         }
-        each("repair", &broken, false, task.stop, async |node| {
-            one(world, &cluster, node, task.stop).await
-        })
+
+        for_each_node(
+            "repair",
+            &broken,
+            Concurrency::Sequential,
+            task.stop,
+            async |node| repair_node(context, &cluster, node, task.stop).await,
+        )
         .await?;
-        if self.nodes.is_none() && broken.len() + nobodys(world, &cluster, task.stop).await? == 0 {
-            world
-                .events
-                .note("nothing to repair: no failed joins and no orphaned learners");
+
+        if self.nodes.is_none() {
+            let orphan_count = remove_orphaned_learners(context, &cluster, task.stop).await?;
+            if broken.is_empty() && orphan_count == 0 {
+                context
+                    .events
+                    .note("nothing to repair: no failed joins and no orphaned learners");
+            }
         }
         Ok(())
     }
 }
 
+fn has_failed_join(context: &World, node: &Node) -> bool {
+    context
+        .observer
+        .as_ref()
+        .is_some_and(|observer| observer.look(|state| state.join_failed(&node.name)))
+}
+
 /// Removes a node's member from etcd and its Node object, and resets it if it runs.
-pub(super) async fn one(
-    world: &World,
-    cluster: &Arc<Cluster>,
+pub(super) async fn repair_node(
+    context: &World,
+    cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
     if node.role == Role::Worker {
-        reset::alone(world, cluster, node, stop).await?;
-        world.events.note(format!(
+        run_kubeadm_reset(context, cluster, node, stop).await?;
+        context.events.note(format!(
             "repaired {}: kubeadm reset; a worker leaves nothing in etcd",
             node.name
         ));
-        return Ok(());
+        Ok(())
+    } else {
+        repair_control_plane(context, cluster, node, stop).await
     }
-    let refused = |why: String| StepError::Failed(format!("cannot repair {}: {why}", node.name));
-    let via = retry::via(cluster, None, Some(node)).await?;
+}
+
+async fn repair_control_plane(
+    context: &World,
+    cluster: &Cluster,
+    node: &Node,
+    stop: &Stop,
+) -> Result<()> {
+    let via = choose_node_to_ask(cluster, None, Some(node)).await?;
     let address = node.address.to_string();
-    let members = retry::members(&via).await.map_err(refused)?;
-    let found = left_by(&members, &node.name, &address);
-    if found == Residue::Voter
-        && let Some(why) = takes_quorum(cluster, &members, node).await
-    {
-        return Err(refused(why));
-    }
+    let members_before = members(&via)
+        .await
+        .map_err(|error| repair_error(node, error))?;
+    let member = find_member(&members_before, &node.name, &address);
+    let residue = residue_of(member);
+
     // A reset without configuration deletes the data but leaves the member. For a learner that is harmless; a voter still counts for
     // the quorum, and with two voters the quorum would be lost (workflows/bugs/reset-takes-quorum.yaml).
-    let voter = own(&members, &node.name, &address).filter(|_| found == Residue::Voter);
-    if let Some(member) = voter {
-        remove(&via, member, &node.name, stop).await?;
-    }
-    let how = match node
-        .trouble()
-        .await
-        .unwrap_or_else(|_| Some("is gone".into()))
+    let mut removed_id = None;
+    if let Some(voter) = member
+        && !voter.learner
     {
-        None => {
-            reset::alone(world, cluster, node, stop).await?;
-            "kubeadm reset".to_owned()
-        }
-        Some(state) => {
-            cluster.dismiss(node).await?;
-            format!("its container {state}, so nothing could be reset")
-        }
-    };
-    // the reset may have removed it
-    let behind = retry::members(&via).await.map_err(refused)?;
-    let taken = |member: &Member| {
-        format!(
-            "removed its {} {} from etcd via {}",
-            found.as_str(),
-            member.id,
+        check_quorum_without(node, cluster, &members_before).await?;
+        remove_member(&via, voter, &node.name, stop).await?;
+        removed_id = Some(voter.id);
+    }
+
+    let reset_report = reset_if_running(context, cluster, node, stop).await?;
+
+    // the reset may have removed the member
+    let members_after = members(&via)
+        .await
+        .map_err(|error| repair_error(node, error))?;
+    if let Some(member) = find_member(&members_after, &node.name, &address) {
+        remove_member(&via, member, &node.name, stop).await?;
+        removed_id = Some(member.id);
+    }
+    delete_node_object(context, cluster, node).await?;
+
+    let etcd_report = match removed_id {
+        Some(id) => format!(
+            "removed its {} {id} from etcd via {}",
+            residue.as_str(),
             via.name
-        )
+        ),
+        None if residue == Residue::None => "it had no member in etcd".to_owned(),
+        None => format!("that also removed its {} from etcd", residue.as_str()),
     };
-    let by = match (own(&behind, &node.name, &address), voter) {
-        (None, Some(member)) => taken(member),
-        (None, None) if found == Residue::None => "it had no member in etcd".to_owned(),
-        (None, None) => format!("that also removed its {} from etcd", found.as_str()),
-        (Some(member), _) => {
-            remove(&via, member, &node.name, stop).await?;
-            taken(member)
-        }
-    };
-    reset::delete_object(world, cluster, node).await?;
-    world
-        .events
-        .note(format!("repaired {}: {how}; {by}", node.name));
+    context.events.note(format!(
+        "repaired {}: {reset_report}; {etcd_report}",
+        node.name
+    ));
     Ok(())
 }
 
-/// Would the quorum be lost without this voter? More than half of the others must answer.
-async fn takes_quorum(cluster: &Cluster, members: &[Member], node: &Node) -> Option<String> {
-    let id_of =
-        |node: &Node| Member::of_node(members, &node.name, node.address).map(|member| member.id);
-    let others: Vec<&Member> = members
-        .iter()
-        .filter(|member| !member.learner && Some(member.id) != id_of(node))
-        .collect();
-    let stays = |node: &&Arc<Node>| others.iter().any(|member| Some(member.id) == id_of(node));
-    let asked = cluster
-        .with_member()
-        .filter(stays)
-        .map(async |node| crate::cluster::status(node).await.is_ok());
-    let up = join_all(asked).await.into_iter().filter(|up| *up).count();
-    let all = others.len();
-    (up < etcd::quorum(all))
-        .then(|| format!("only {up} of the {all} remaining voters answer, so the quorum would be lost; restart other members first"))
+/// Takes the node out of the load balancer in any case. Returns a report of what was done.
+async fn reset_if_running(
+    context: &World,
+    cluster: &Cluster,
+    node: &Node,
+    stop: &Stop,
+) -> Result<String> {
+    let container_state = match node.trouble().await {
+        Ok(None) => {
+            run_kubeadm_reset(context, cluster, node, stop).await?;
+            return Ok("kubeadm reset".to_owned());
+        }
+        Ok(Some(state)) => state,
+        Err(_) => "is gone".to_owned(),
+    };
+
+    cluster.dismiss(node).await?;
+    Ok(format!(
+        "its container {container_state}, so nothing could be reset"
+    ))
 }
 
-/// Removes learners of nodes that no longer exist.
-async fn nobodys(world: &World, cluster: &Cluster, stop: &Stop) -> Result<usize> {
-    let via = retry::via(cluster, None, None).await?;
-    let members = retry::members(&via)
-        .await
-        .map_err(|why| StepError::Failed(format!("cannot repair etcd: {why}")))?;
-    let known = |member: &Member| {
-        cluster.with_member().any(|node| {
-            own(
-                std::slice::from_ref(member),
-                &node.name,
-                &node.address.to_string(),
-            )
-            .is_some()
-        })
-    };
-    let orphans: Vec<&Member> = members
+/// Checks that more than half of the other voters answer.
+async fn check_quorum_without(leaving: &Node, cluster: &Cluster, members: &[Member]) -> Result<()> {
+    let leaving_id = member_id(members, leaving);
+    let remaining_voters: Vec<MemberId> = members
         .iter()
-        .filter(|member| member.learner && !known(member))
+        .filter(|member| !member.learner && Some(member.id) != leaving_id)
+        .map(|member| member.id)
         .collect();
-    for member in &orphans {
-        remove(&via, member, &member.label(), stop).await?;
-        let at = member.peer_urls.join(", ");
-        world.events.note(format!(
-            "repaired: removed orphaned learner {} ({at}) from etcd via {}",
-            member.label(),
+
+    let requests = cluster
+        .with_member()
+        .filter(|node| member_id(members, node).is_some_and(|id| remaining_voters.contains(&id)))
+        .map(|node| status(node));
+    let answering = join_all(requests)
+        .await
+        .iter()
+        .filter(|reply| reply.is_ok())
+        .count();
+
+    let total = remaining_voters.len();
+    if answering < etcd::quorum(total) {
+        let reason = format!(
+            "only {answering} of the {total} remaining voters answer, so the quorum would be lost; restart other members first"
+        );
+        return Err(repair_error(leaving, reason));
+    }
+    Ok(())
+}
+
+fn member_id(members: &[Member], node: &Node) -> Option<MemberId> {
+    Member::of_node(members, &node.name, node.address).map(|member| member.id)
+}
+
+/// Removes the learners whose nodes do not exist, and returns their number.
+async fn remove_orphaned_learners(
+    context: &World,
+    cluster: &Cluster,
+    stop: &Stop,
+) -> Result<usize> {
+    let via = choose_node_to_ask(cluster, None, None).await?;
+    let mut orphans = members(&via)
+        .await
+        .map_err(|error| StepError::failed("cannot repair etcd", error))?;
+    orphans.retain(|member| member.learner && !has_node(cluster, member));
+
+    for orphan in &orphans {
+        remove_member(&via, orphan, &orphan.label(), stop).await?;
+        context.events.note(format!(
+            "repaired: removed orphaned learner {} ({}) from etcd via {}",
+            orphan.label(),
+            orphan.peer_urls.join(", "),
             via.name
         ));
     }
     Ok(orphans.len())
 }
 
-async fn remove(via: &Node, member: &Member, whose: &str, stop: &Stop) -> Result<()> {
-    let what = format!("remove {whose} via {}", via.name);
-    let change = MemberChange::Remove { id: member.id };
-    retry::change(
+fn has_node(cluster: &Cluster, member: &Member) -> bool {
+    let only_this_member = std::slice::from_ref(member);
+    cluster
+        .with_member()
+        .any(|node| find_member(only_this_member, &node.name, &node.address.to_string()).is_some())
+}
+
+/// `label` names the member in errors.
+async fn remove_member(via: &Node, member: &Member, label: &str, stop: &Stop) -> Result<()> {
+    let request = ChangeRequest {
         via,
-        &what,
-        &change,
-        WITHIN,
-        Some(std::slice::from_ref(member)),
-        stop,
-    )
-    .await
-    .map(drop)
+        description: format!("remove {label} via {}", via.name),
+        change: MemberChange::Remove { id: member.id },
+        retry_for: REMOVAL_RETRY_TIME,
+        members_before: Some(std::slice::from_ref(member)),
+    };
+    request.send(stop).await?;
+    Ok(())
+}
+
+fn repair_error(node: &Node, cause: impl Display) -> StepError {
+    StepError::Failed(format!("cannot repair {}: {cause}", node.name))
 }

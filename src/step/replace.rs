@@ -3,9 +3,10 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::scale::{add, delete_container};
-use super::{Needs, Order, Result, RunStep, Shape, StepError, TaskContext, World, repair};
-use crate::cluster::node::NodeError;
+use super::repair::repair_node;
+use super::scale::{add_and_join_nodes, delete_container};
+use super::{Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World};
+use crate::cluster::node::Node;
 use crate::cluster::{Empty, FIRST, NodePlace, Topology, look_up, select};
 use crate::engine::Fault;
 use crate::fault::FaultPoints;
@@ -31,8 +32,8 @@ pub struct Replace {
 impl RunStep for Replace {
     const CHANGES_NODES: bool = true;
 
-    fn needs(&self) -> Needs {
-        Needs::OwnControlPlanes
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::UnmanagedKubernetes
     }
 
     fn describe(&self) -> String {
@@ -46,51 +47,65 @@ impl RunStep for Replace {
         })
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        let at = at.key("nodes");
-        let selected = look_up(&self.nodes, &cluster.topology, Empty::Never, &at, findings);
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        let path = path.key("nodes");
+        let selected = look_up(
+            &self.nodes,
+            &cluster.topology,
+            Empty::Never,
+            &path,
+            findings,
+        );
+
         if selected.workers() > 0 {
             findings.wrong_with(
-                &at,
+                &path,
                 "only control planes can be replaced",
                 "remove workers with `scale`, and add new ones",
             );
         }
         if selected.nodes.contains(&FIRST) && !cluster.topology.load_balancer {
             findings.wrong_with(
-                &at,
+                &path,
                 "without a load balancer, the cluster's address is that of cp1",
                 "set `loadBalancer: true` in `cluster`",
             );
         }
-        cluster.join(&selected.nodes);
+
+        cluster.record_joins(&selected.nodes);
     }
 
-    async fn run_alone(&self, world: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
+    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
         let nodes = select(&cluster, &self.nodes, false).await?;
         for node in &nodes {
-            match node.trouble().await {
-                Ok(None) => {
-                    return Err(StepError::Failed(format!(
-                        "{} still runs: `reset` it, and let it `join` again",
-                        node.name
-                    )));
-                }
-                Ok(Some(_)) => {}
-                Err(e) if e.is(Fault::NotFound) => {}
-                Err(e) => return Err(NodeError::from(e).into()),
-            }
+            check_not_running(node).await?;
         }
+
         for node in &nodes {
-            repair::one(world, &cluster, node, task.stop).await?;
+            repair_node(context, &cluster, node, task.stop).await?;
         }
-        let topology = world.topology.clone();
-        let is_new = |place: &&NodePlace| nodes.iter().any(|node| node.name == place.name);
-        let new: Vec<NodePlace> = topology.nodes.iter().filter(is_new).cloned().collect();
+
+        // copied first, because deleting a container removes its node from the topology
+        let topology = context.topology.clone();
+        let mut replacements: Vec<NodePlace> = topology.nodes.clone();
+        replacements.retain(|planned| nodes.iter().any(|node| node.name == planned.name));
         for node in &nodes {
-            delete_container(world, node).await?;
+            delete_container(context, node).await?;
         }
-        add(world, topology, &new, Order::Serial, task.stop).await
+
+        add_and_join_nodes(context, topology, &replacements, Order::Serial, task.stop).await
+    }
+}
+
+async fn check_not_running(node: &Node) -> Result<()> {
+    match node.trouble().await {
+        Ok(None) => Err(StepError::Failed(format!(
+            "{} still runs: `reset` it, and let it `join` again",
+            node.name
+        ))),
+        Ok(Some(_stopped)) => Ok(()),
+        Err(error) if error.is(Fault::NotFound) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }

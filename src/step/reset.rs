@@ -6,22 +6,24 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::residue::own;
-use super::{Commands, Needs, Result, RunStep, Shape, StepError, TaskContext, World, each};
+use super::residue::find_member;
+use super::{
+    Concurrency, KubeadmContext, PlannedCluster, Prerequisite, Result, RunStep, StepError,
+    TaskContext, World, for_each_node,
+};
 use crate::cluster::node::{Node, Role, path};
 use crate::cluster::{Cluster, Empty, Topology, look_up, member_list, select};
 use crate::event::Member;
-use crate::fault::{EtcdCall, FaultPoints};
+use crate::fault::{EtcdMethod, FaultPoints};
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, Path, Selector};
 
-/// Time limit of one member's answer.
-const ASK: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// kubectl's own limit is 30 s.
-const DELETE: Duration = Duration::from_secs(40);
+const DELETE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Prints something if etcd has written data here.
-const HAS_DATA: &str = r#"[ ! -e "$1/member" ] || echo yes"#;
+const HAS_ETCD_DATA: &str = r#"[ ! -e "$1/member" ] || echo yes"#;
 
 const DELETE_NODE: &str = r#"kubectl --kubeconfig "$1" --server "$2" --request-timeout 10s delete node "$3" --ignore-not-found --timeout 30s 2>&1"#;
 
@@ -48,53 +50,63 @@ pub struct Reset {
 }
 
 impl RunStep for Reset {
-    fn needs(&self) -> Needs {
-        Needs::Kubernetes
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::Kubernetes
     }
 
     fn describe(&self) -> String {
         format!("kubeadm reset of {}", self.nodes)
     }
 
-    fn fault_points(&self, nodes: &Topology) -> Option<FaultPoints> {
-        let selected = nodes.selected(&self.nodes);
-        let kubeadm_on = (!selected.unknown).then_some(selected.nodes);
+    fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
+        let selected = topology.selected(&self.nodes);
         Some(FaultPoints {
-            calls: &[EtcdCall::MemberList, EtcdCall::MemberRemove],
+            calls: &[EtcdMethod::MemberList, EtcdMethod::MemberRemove],
             phases: true,
-            kubeadm_on,
+            kubeadm_on: if selected.unknown {
+                None
+            } else {
+                Some(selected.nodes)
+            },
         })
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let selected = look_up(
             &self.nodes,
             &cluster.topology,
             Empty::Allowed(self.allow_empty),
-            &at.key("nodes"),
+            &path.key("nodes"),
             findings,
         );
-        cluster
-            .joined
-            .retain(|node| !selected.unknown && !selected.nodes.contains(node));
+
+        if selected.unknown {
+            // any node may be among them
+            cluster.joined.clear();
+        } else {
+            cluster.joined.retain(|node| !selected.nodes.contains(node));
+        }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
         let mut nodes = select(&cluster, &self.nodes, self.allow_empty).await?;
         // the first control plane is reset last
         nodes.reverse();
-        each("reset", &nodes, false, task.stop, async |node| {
-            take_out(world, &cluster, node, task.stop).await
-        })
+
+        for_each_node(
+            "reset",
+            &nodes,
+            Concurrency::Sequential,
+            task.stop,
+            async |node| remove_from_cluster(context, &cluster, node, task.stop).await,
+        )
         .await?;
-        let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
-        if !names.is_empty() {
+
+        if !nodes.is_empty() {
+            let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
             // kubeadm prints the same (`cmd/kubeadm/app/cmd/reset.go`)
-            world.events.note(format!(
-                "CNI configuration and network rules are still on {}, because kubeadm does not remove them",
-                names.join(", ")
-            ));
+            context.events.note(format!("CNI configuration and network rules are still on {}, because kubeadm does not remove them", names.join(", ")));
         }
         Ok(())
     }
@@ -102,123 +114,147 @@ impl RunStep for Reset {
 
 /// Removes one node from the cluster: load balancer, `kubeadm reset`, etcd member, Node object. kubeadm does not delete that object, and
 /// refuses to join a node whose object is still Ready.
-pub(super) async fn take_out(
-    world: &World,
-    cluster: &Arc<Cluster>,
+pub(super) async fn remove_from_cluster(
+    context: &World,
+    cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
-    alone(world, cluster, node, stop).await?;
+    run_kubeadm_reset(context, cluster, node, stop).await?;
     if node.role == Role::ControlPlane && cluster.external_etcd.is_none() {
-        member_is_out(world, &others(cluster, node), node).await?;
+        check_member_removed(context, cluster, node).await?;
     }
-    delete_object(world, cluster, node).await
-}
-
-/// Checks that a reset has removed the node's member from etcd.
-async fn member_is_out(world: &World, others: &[&Arc<Node>], node: &Node) -> Result<()> {
-    let Some((teller, members)) = members(others).await else {
-        return unseen_member(world, node, others).await;
-    };
-    let text = match own(&members, &node.name, &node.address.to_string()) {
-        None => return Ok(()),
-        // harmless except that it occupies the learner slot: it has no data that could be missing
-        Some(member) if member.learner && !member.started() => format!(
-            "kubeadm reset on {} left its unnamed learner {}, according to {teller}; the next join from {} reuses it, and until then no other learner can be added",
-            node.name, member.id, node.address
-        ),
-        Some(_) => {
-            let what = format!(
-                "its etcd member, according to {teller}; remove it with `etcdctl member remove` on {teller}"
-            );
-            return Err(left(node, &what));
-        }
-    };
-    world.events.note(text);
-    Ok(())
+    delete_node_object(context, cluster, node).await
 }
 
 /// Removes a node from the load balancer, and runs `kubeadm reset` on it.
-pub(super) async fn alone(
-    world: &World,
-    cluster: &Arc<Cluster>,
+pub(super) async fn run_kubeadm_reset(
+    context: &World,
+    cluster: &Cluster,
     node: &Node,
     stop: &Stop,
 ) -> Result<()> {
-    let commands = Commands::of(world, cluster, stop)?;
+    let kubeadm = KubeadmContext::new(context, cluster, stop)?;
     cluster.dismiss(node).await?;
-    Ok(commands.kubeadm.reset(node).await?)
+    kubeadm.runner.reset(node).await?;
+    Ok(())
 }
 
-fn others<'a>(cluster: &'a Cluster, node: &Node) -> Vec<&'a Arc<Node>> {
+/// Checks that a reset has removed the node's member from etcd, by the list of the first other member that answers.
+async fn check_member_removed(context: &World, cluster: &Cluster, node: &Node) -> Result<()> {
+    let peers = other_control_planes(cluster, node);
+    for peer in &peers {
+        if let Ok(members) = member_list(peer, QUERY_TIMEOUT).await {
+            return check_not_listed(context, node, &members, &peer.name);
+        }
+    }
+    check_no_peer_has_data(context, node, &peers).await
+}
+
+/// `source` is the node that has returned the list.
+fn check_not_listed(context: &World, node: &Node, members: &[Member], source: &str) -> Result<()> {
+    match find_member(members, &node.name, &node.address.to_string()) {
+        None => Ok(()),
+        // harmless except that it occupies the learner slot: it has no data that could be missing
+        Some(member) if member.learner && !member.started() => {
+            context.events.note(format!(
+                "kubeadm reset on {} left its unnamed learner {}, according to {source}; the next join from {} reuses it, and until then no other learner can be added",
+                node.name, member.id, node.address
+            ));
+            Ok(())
+        }
+        Some(_) => {
+            let leftover = format!(
+                "its etcd member, according to {source}; remove it with `etcdctl member remove` on {source}"
+            );
+            Err(leftover_error(node, &leftover))
+        }
+    }
+}
+
+/// If no other node has etcd data, as after a reset of all, the member does not matter. But a node with data that does not answer
+/// may still list the member, because kubeadm only warns about that.
+async fn check_no_peer_has_data(context: &World, node: &Node, peers: &[&Arc<Node>]) -> Result<()> {
+    let mut peers_with_data = Vec::new();
+    for peer in peers {
+        if may_have_etcd_data(peer).await {
+            peers_with_data.push(peer.name.as_str());
+        }
+    }
+
+    if peers_with_data.is_empty() {
+        note_cluster_is_gone(context, node, "etcd member");
+        return Ok(());
+    }
+    let leftover = format!(
+        "possibly its etcd member: there is no quorum that could remove it ({} did not answer); restart other members first",
+        peers_with_data.join(", ")
+    );
+    Err(leftover_error(node, &leftover))
+}
+
+/// True also for a node that cannot be checked.
+async fn may_have_etcd_data(node: &Node) -> bool {
+    match node
+        .script(HAS_ETCD_DATA, &[path::ETCD_DATA], QUERY_TIMEOUT)
+        .await
+    {
+        Ok(output) => !output.trim().is_empty(),
+        Err(_) => true,
+    }
+}
+
+/// Deletes a node's Node object through the first other control plane whose API server answers.
+pub(super) async fn delete_node_object(
+    context: &World,
+    cluster: &Cluster,
+    node: &Node,
+) -> Result<()> {
+    for peer in other_control_planes(cluster, node) {
+        if cluster.api_server(peer).await.is_ok() {
+            return delete_node_object_via(peer, cluster, node).await;
+        }
+    }
+
+    note_cluster_is_gone(context, node, "Node object");
+    Ok(())
+}
+
+async fn delete_node_object_via(via: &Node, cluster: &Cluster, node: &Node) -> Result<()> {
+    let object_name = cluster
+        .node_object_name(node)
+        .await
+        .map_err(|error| leftover_error(node, &format!("its Node object: {error}")))?;
+
+    let server = format!("https://{}:{}", via.address, path::API_PORT);
+    via.script(
+        DELETE_NODE,
+        &[path::ADMIN_CONF, &server, &object_name],
+        DELETE_TIMEOUT,
+    )
+    .await
+    .map_err(|error| leftover_error(node, &format!("its Node object: {error}")))?;
+    Ok(())
+}
+
+fn other_control_planes<'a>(cluster: &'a Cluster, node: &Node) -> Vec<&'a Arc<Node>> {
     cluster
         .control_planes()
         .filter(|other| other.name != node.name)
         .collect()
 }
 
-/// Deletes a node's Node object through the first other control plane whose API server answers.
-pub(super) async fn delete_object(world: &World, cluster: &Cluster, node: &Node) -> Result<()> {
-    for other in others(cluster, node) {
-        if cluster.api_server(other).await.is_err() {
-            continue;
-        }
-        let server = format!("https://{}:{}", other.address, path::API_PORT);
-        let name = cluster
-            .node_object_name(node)
-            .await
-            .map_err(|why| left(node, &format!("its Node object: {why}")))?;
-        let deleted = other
-            .script(DELETE_NODE, &[path::ADMIN_CONF, &server, &name], DELETE)
-            .await;
-        return deleted
-            .map(drop)
-            .map_err(|e| left(node, &format!("its Node object: {e}")));
-    }
-    tell_unseen(world, node, "Node object");
-    Ok(())
+fn leftover_error(node: &Node, leftover: &str) -> StepError {
+    StepError::Failed(format!(
+        "kubeadm reset on {} has left {leftover}",
+        node.name
+    ))
 }
 
-/// The member list of the first member that answers, and that member's node.
-async fn members(nodes: &[&Arc<Node>]) -> Option<(String, Vec<Member>)> {
-    for node in nodes {
-        if let Ok(members) = member_list(node, ASK).await {
-            return Some((node.name.clone(), members));
-        }
-    }
-    None
-}
-
-/// If no other node has etcd data, as after a reset of all, the member no longer matters. But a node with data that does not answer
-/// may still list the member, because kubeadm only warns about that.
-async fn unseen_member(world: &World, node: &Node, others: &[&Arc<Node>]) -> Result<()> {
-    let mut silent = Vec::new();
-    for other in others {
-        let data = other.script(HAS_DATA, &[path::ETCD_DATA], ASK).await;
-        // a node that cannot be checked may have data
-        if data.map_or(true, |said| !said.trim().is_empty()) {
-            silent.push(other.name.as_str());
-        }
-    }
-    if silent.is_empty() {
-        tell_unseen(world, node, "etcd member");
-        return Ok(());
-    }
-    let what = format!(
-        "possibly its etcd member: there is no quorum that could remove it ({} did not answer); restart other members first",
-        silent.join(", ")
-    );
-    Err(left(node, &what))
-}
-
-fn left(node: &Node, what: &str) -> StepError {
-    StepError::Failed(format!("kubeadm reset on {} has left {what}", node.name))
-}
-
-/// If no node is left to ask, the cluster is gone, as after a reset of all.
-fn tell_unseen(world: &World, node: &Node, what: &str) {
-    world.events.note(format!(
-        "no node is left that could have the {what} of {}",
+/// If no node is left to ask about a node's `object`, the cluster is gone, as after a reset of all.
+fn note_cluster_is_gone(context: &World, node: &Node, object: &str) {
+    context.events.note(format!(
+        "no node is left that could have the {object} of {}",
         node.name
     ));
 }

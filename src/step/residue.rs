@@ -4,8 +4,13 @@ use crate::event::Member;
 use crate::workflow::Residue;
 
 /// What the member list contains of a node.
+// RENAME: find_join_residue
 pub fn left_by(members: &[Member], node: &str, address: &str) -> Residue {
-    match own(members, node, address) {
+    residue_of(find_member(members, node, address))
+}
+
+pub(super) fn residue_of(member: Option<&Member>) -> Residue {
+    match member {
         None => Residue::None,
         Some(member) if !member.learner => Residue::Voter,
         Some(member) if member.started() => Residue::NamedLearner,
@@ -14,13 +19,23 @@ pub fn left_by(members: &[Member], node: &str, address: &str) -> Residue {
 }
 
 /// Members are matched by their peer URL, because they can have any name, or none. If no URL fits, by the container's name.
-pub(super) fn own<'a>(members: &'a [Member], node: &str, address: &str) -> Option<&'a Member> {
-    let hosts = [address, node].map(|host| format!("//{host}:"));
-    let there = |url: &String| hosts.iter().any(|host| url.contains(host));
+pub(super) fn find_member<'a>(
+    members: &'a [Member],
+    node: &str,
+    address: &str,
+) -> Option<&'a Member> {
     members
         .iter()
-        .find(|member| member.peer_urls.iter().any(there))
+        .find(|member| has_peer_host(member, address) || has_peer_host(member, node))
         .or_else(|| members.iter().find(|member| member.name == node))
+}
+
+fn has_peer_host(member: &Member, host: &str) -> bool {
+    let host_in_url = format!("//{host}:");
+    member
+        .peer_urls
+        .iter()
+        .any(|url| url.contains(&host_in_url))
 }
 
 #[cfg(test)]
@@ -28,29 +43,35 @@ mod tests {
     use super::*;
     use crate::event::MemberId;
 
-    #[test]
-    fn a_member_is_known_by_name_or_by_address() {
-        let member = |name: &str, address: &str, learner| Member {
+    fn member(name: &str, address: &str, learner: bool) -> Member {
+        Member {
             id: MemberId(1),
             name: name.into(),
             peer_urls: vec![format!("https://{address}:2380")],
             learner,
-        };
+        }
+    }
+
+    #[test]
+    fn a_member_is_known_by_name_or_by_address() {
         let first = member("cp-1", "10.0.0.2", false);
-        for (second, left) in [
-            (None, Residue::None),
-            (Some(member("", "10.0.0.3", true)), Residue::UnnamedLearner),
-            (Some(member("", "10.0.0.33", true)), Residue::None),
-            (
-                Some(member("cp-2", "10.0.0.3", true)),
-                Residue::NamedLearner,
-            ),
-            (Some(member("cp-2", "10.0.0.3", false)), Residue::Voter),
+        assert_eq!(
+            left_by(std::slice::from_ref(&first), "cp-2", "10.0.0.3"),
+            Residue::None
+        );
+
+        for (second, expected) in [
+            (member("", "10.0.0.3", true), Residue::UnnamedLearner),
+            (member("", "10.0.0.33", true), Residue::None),
+            (member("cp-2", "10.0.0.3", true), Residue::NamedLearner),
+            (member("cp-2", "10.0.0.3", false), Residue::Voter),
         ] {
-            let members: Vec<Member> = std::iter::once(first.clone())
-                .chain(second.clone())
-                .collect();
-            assert_eq!(left_by(&members, "cp-2", "10.0.0.3"), left, "{second:?}");
+            let members = [first.clone(), second];
+            assert_eq!(
+                left_by(&members, "cp-2", "10.0.0.3"),
+                expected,
+                "{members:?}"
+            );
         }
     }
 }

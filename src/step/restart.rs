@@ -5,11 +5,15 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::member::{again, end};
-use super::{Ending, Result, RunStep, Shape, StepError, TaskContext, World, each};
+use super::member::{start_etcd_again, stop_etcd};
+use super::{
+    Concurrency, Ending, PlannedCluster, Result, RunStep, StepError, TaskContext, World,
+    for_each_node,
+};
+use crate::agent::AgentError;
 use crate::cluster::node::{Node, Role};
 use crate::cluster::{Empty, look_up, select};
-use crate::event::{Event, NodeChange};
+use crate::event::NodeChange;
 use crate::sys::clock::{Stamp, human};
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, Patience, wait};
@@ -17,24 +21,23 @@ use crate::sys::words;
 use crate::workflow::{Findings, Path, Selector};
 
 /// Time between asking a node to stop and killing it. A single control plane stops within 6 s, one of three takes longer than this.
-const GRACE: Duration = Duration::from_secs(30);
-/// Time limit of one command in a node.
-const ASK: Duration = Duration::from_secs(30);
+const GRACE_PERIOD: Duration = Duration::from_secs(30);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 /// The kubelet restarts containers with an increasing delay of up to five minutes.
-const BACK: Duration = Duration::from_mins(6);
-/// Time between two samples.
-const EVERY: Duration = Duration::from_millis(200);
+const RESTART_TIMEOUT: Duration = Duration::from_mins(6);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The kubelet's main PID if it is active, else nothing.
-const KUBELET: &str = r#"[ "$(systemctl show -p ActiveState --value kubelet)" = active ] || exit 0
+const FIND_KUBELET: &str = r#"[ "$(systemctl show -p ActiveState --value kubelet)" = active ] || exit 0
 pid=$(systemctl show -p MainPID --value kubelet); [ "$pid" = 0 ] || echo "$pid""#;
 /// Restarts the kubelet; after a kill, systemd restarts it.
-const END_KUBELET: &str =
+const STOP_KUBELET: &str =
     "case $2 in kill) systemctl kill -s KILL kubelet ;; *) systemctl restart kubelet ;; esac";
 /// The running container with this name, if any.
-const CONTAINER: &str = r#"crictl ps --state running --name "^$1\$" -q 2>/dev/null | head -n 1"#;
+const FIND_CONTAINER: &str =
+    r#"crictl ps --state running --name "^$1\$" -q 2>/dev/null | head -n 1"#;
 /// Kills the container's process; the kubelet then starts a new container.
-const END_CONTAINER: &str = r#"set -eu
+const STOP_CONTAINER: &str = r#"set -eu
 pid=$(crictl inspect --output go-template --template '{{.info.pid}}' "$1" 2>/dev/null)
 [ "${pid:-0}" -gt 1 ] || { echo "crictl does not say which process container $1 is"; exit 1; }
 case $2 in kill) kill -KILL "$pid" ;; *) kill -TERM "$pid" ;; esac"#;
@@ -93,134 +96,171 @@ impl RunStep for Restart {
             Ending::Stop => "restart",
             Ending::Kill => "kill and start",
         };
-        let what = if self.what == Part::Node {
-            String::new()
-        } else {
-            format!("{} of ", self.what.as_str())
+        let target = match self.what {
+            Part::Node => self.nodes.to_string(),
+            process => format!("{} of {}", process.as_str(), self.nodes),
         };
         let parallel = if self.parallel {
             ", all at the same time"
         } else {
             ""
         };
-        format!("{verb} {what}{}{parallel}", self.nodes)
+        format!("{verb} {target}{parallel}")
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        let at = at.key("nodes");
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        let path = path.key("nodes");
         let selected = look_up(
             &self.nodes,
             &cluster.topology,
             Empty::Allowed(self.allow_empty),
-            &at,
+            &path,
             findings,
         );
+
         if selected.workers() > 0 && !matches!(self.what, Part::Node | Part::Kubelet) {
             findings.wrong_with(
-                &at,
+                &path,
                 format!("workers have no {}", self.what.as_str()),
                 "select control planes only",
             );
         }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
         let nodes = select(&cluster, &self.nodes, self.allow_empty).await?;
-        each("restart", &nodes, self.parallel, task.stop, async |node| {
-            one(world, node, self, task.stop).await
+
+        let concurrency = Concurrency::parallel_if(self.parallel);
+        for_each_node("restart", &nodes, concurrency, task.stop, async |node| {
+            self.run_on(node, context, task.stop).await
         })
         .await
     }
 }
 
-async fn one(world: &World, node: &Node, restart: &Restart, stop: &Stop) -> Result<()> {
-    let began = Stamp::now();
-    let publish = |change| {
-        if matches!(restart.what, Part::Node | Part::Etcd) {
-            world.events.publish(Event::NodeChanged {
-                node: node.name.clone(),
-                change,
-            });
-        }
-    };
-    publish(NodeChange::EtcdStopped { began });
-    let ended = end_and_start(world, node, restart, stop).await;
-    publish(NodeChange::EtcdStarted);
-    let what = ended?;
-    world.events.note(format!(
-        "{what} is running again after {}",
-        human(Stamp::now().since(began))
-    ));
-    Ok(())
+/// The scripts that restart a process which systemd or the kubelet supervises.
+struct ProcessScripts {
+    /// Gets the name of the process, and prints its ID if it runs.
+    find: &'static str,
+    /// Gets the ID, and how to stop it.
+    stop: &'static str,
 }
 
-/// Returns a description of what was restarted.
-async fn end_and_start(
-    world: &World,
-    node: &Node,
-    restart: &Restart,
-    stop: &Stop,
-) -> Result<String> {
-    Ok(match restart.what {
-        Part::Node => {
-            let grace = match restart.how {
-                Ending::Stop => Some(GRACE),
-                Ending::Kill => None,
-            };
-            let how = node.restart(grace, &stop.soft).await?;
-            // nodes with only etcd have no systemd that would restart it
-            if node.role == Role::Etcd {
-                again(world, node, stop).await?;
-            }
-            format!("container {} {how}, and", node.name)
-        }
-        Part::Kubelet => part(node, restart, KUBELET, END_KUBELET, stop).await?,
-        Part::Etcd if node.role == Role::Etcd => {
-            end(node, restart.how).await?;
-            again(world, node, stop).await?;
-            format!("etcd of {}", node.name)
-        }
-        _ => part(node, restart, CONTAINER, END_CONTAINER, stop).await?,
-    })
-}
+impl Restart {
+    async fn run_on(&self, node: &Node, context: &World, stop: &Stop) -> Result<()> {
+        let began = Stamp::now();
+        let stops_etcd = matches!(self.what, Part::Node | Part::Etcd);
 
-/// Stops what the script `find` finds, using the script `end`, and waits until `find` finds a new one; returns its name.
-async fn part(
-    node: &Node,
-    restart: &Restart,
-    find: &str,
-    end: &str,
-    stop: &Stop,
-) -> Result<String> {
-    let what = restart.what.as_str();
-    let failed =
-        |why: String| StepError::Failed(format!("cannot restart {what} of {}: {why}", node.name));
-    let find = async || {
-        node.script(find, &[what], ASK)
-            .await
-            .map(|id| id.trim().to_owned())
-    };
-    let before = find().await.map_err(|e| failed(e.to_string()))?;
-    if before.is_empty() {
-        return Err(failed("it is not running".into()));
+        if stops_etcd {
+            context.publish_node_change(node, NodeChange::EtcdStopped { began });
+        }
+        let result = match self.what {
+            Part::Node => self.restart_container(node, context, stop).await,
+            _ => self.restart_process(node, context, stop).await,
+        };
+        if stops_etcd {
+            context.publish_node_change(node, NodeChange::EtcdStarted);
+        }
+
+        let subject = result?;
+        let elapsed = human(Stamp::now().since(began));
+        context
+            .events
+            .note(format!("{subject} is running again after {elapsed}"));
+        Ok(())
     }
-    node.script(end, &[&before, restart.how.as_str()], ASK)
-        .await
-        .map_err(|e| failed(e.to_string()))?;
-    let patience = Patience {
-        limit: BACK,
-        every: EVERY,
-        stop: stop.soft.clone(),
-    };
-    let back = wait(format!("{what} of {}", node.name), &patience, || async {
-        match find().await {
-            Ok(now) if now.is_empty() => Attempt::NotYet("it is down".into()),
-            Ok(now) if now == before => Attempt::NotYet("it has not ended yet".into()),
-            Ok(_) => Attempt::Done(()),
-            Err(e) => Attempt::NotYet(e.to_string()),
+
+    /// Returns the beginning of the note about it.
+    async fn restart_container(&self, node: &Node, context: &World, stop: &Stop) -> Result<String> {
+        let grace_period = match self.how {
+            Ending::Stop => Some(GRACE_PERIOD),
+            Ending::Kill => None,
+        };
+        let exit = node.restart(grace_period, &stop.soft).await?;
+
+        // nodes with only etcd have no systemd that would restart it
+        if node.role == Role::Etcd {
+            start_etcd_again(context, node, stop).await?;
         }
-    });
-    back.await?;
-    Ok(format!("{what} of {}", node.name))
+        Ok(format!("container {} {exit}, and", node.name))
+    }
+
+    /// Returns the beginning of the note about it.
+    async fn restart_process(&self, node: &Node, context: &World, stop: &Stop) -> Result<String> {
+        if self.what == Part::Etcd && node.role == Role::Etcd {
+            stop_etcd(node, self.how).await?;
+            start_etcd_again(context, node, stop).await?;
+        } else {
+            let old_id = self.stop_supervised_process(node).await?;
+            self.wait_for_new_process(node, &old_id, stop).await?;
+        }
+        Ok(self.process_label(node))
+    }
+
+    /// Returns the ID that the process had.
+    async fn stop_supervised_process(&self, node: &Node) -> Result<String> {
+        let action = format!("cannot restart {}", self.process_label(node));
+        let id = match self.find_process(node).await {
+            Ok(Some(id)) => id,
+            Ok(None) => return Err(StepError::failed(action, "it is not running")),
+            Err(error) => return Err(StepError::failed(action, error)),
+        };
+
+        node.script(
+            self.scripts().stop,
+            &[&id, self.how.as_str()],
+            COMMAND_TIMEOUT,
+        )
+        .await
+        .map_err(|error| StepError::failed(action, error))?;
+        Ok(id)
+    }
+
+    async fn wait_for_new_process(&self, node: &Node, old_id: &str, stop: &Stop) -> Result<()> {
+        let patience = Patience {
+            limit: RESTART_TIMEOUT,
+            every: POLL_INTERVAL,
+            stop: stop.soft.clone(),
+        };
+
+        wait(self.process_label(node), &patience, || async {
+            match self.find_process(node).await {
+                Ok(None) => Attempt::NotYet("it is down".into()),
+                Ok(Some(id)) if id == old_id => Attempt::NotYet("it has not ended yet".into()),
+                Ok(Some(_)) => Attempt::Done(()),
+                Err(error) => Attempt::NotYet(error.to_string()),
+            }
+        })
+        .await?;
+        Ok(())
+    }
+
+    /// The kubelet's PID or the ID of a container, if it runs.
+    async fn find_process(&self, node: &Node) -> Result<Option<String>, AgentError> {
+        let output = node
+            .script(self.scripts().find, &[self.what.as_str()], COMMAND_TIMEOUT)
+            .await?;
+        match output.trim() {
+            "" => Ok(None),
+            id => Ok(Some(id.to_owned())),
+        }
+    }
+
+    fn scripts(&self) -> ProcessScripts {
+        match self.what {
+            Part::Kubelet => ProcessScripts {
+                find: FIND_KUBELET,
+                stop: STOP_KUBELET,
+            },
+            _ => ProcessScripts {
+                find: FIND_CONTAINER,
+                stop: STOP_CONTAINER,
+            },
+        }
+    }
+
+    fn process_label(&self, node: &Node) -> String {
+        format!("{} of {}", self.what.as_str(), node.name)
+    }
 }

@@ -3,40 +3,43 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::backup::FILE;
-use super::etcdctl::error_in;
-use super::reset::delete_object;
-use super::{Needs, Result, RunStep, Shape, StepError, TaskContext, World, each};
-use crate::cluster::node::{Node, NodeError, path};
+use super::backup::BACKUP_FILE;
+use super::condition::check_knows_leader;
+use super::etcdctl::extract_error;
+use super::reset::delete_node_object;
+use super::{
+    Concurrency, NotYet, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
+    World, for_each_node, with_prefix,
+};
+use crate::cluster::node::{Node, path};
 use crate::cluster::{Cluster, peer_url, select, status};
-use crate::event::{Event, MemberId, NodeChange};
+use crate::event::{Event, NodeChange};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::workflow::{Findings, Path, Selector};
 
 /// Where etcd's programs put the restored data.
-const NEW: &str = "/var/lib/etcd-restored";
+const RESTORED_DATA_DIR: &str = "/var/lib/etcd-restored";
 /// Where the node has the backup that it gets. Its own one is not touched: this one may turn out to be damaged.
-const COPY: &str = "/var/lib/etcd-restore.db";
+const BACKUP_COPY: &str = "/var/lib/etcd-restore.db";
 /// Where the manifests are while etcd and the API server must not run.
-const HELD: &str = "/etc/kubernetes/held";
+const HELD_MANIFESTS_DIR: &str = "/etc/kubernetes/held";
 /// Where etcd's image is mounted.
 const IMAGE_ROOT: &str = "/run/etcd-image";
-/// Time limit of one command.
-const ASK: Duration = Duration::from_secs(30);
-/// Time limit for writing the data of a backup.
-const UNPACK: Duration = Duration::from_mins(2);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
+const UNPACK_TIMEOUT: Duration = Duration::from_mins(2);
 /// Time limit for each effect of a change. A stopping API server waits half a minute for its clients.
-const SETTLE: Duration = Duration::from_mins(3);
+const EFFECT_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Prints what a control plane has: an etcd member, and a backup of this time.
 const INSPECT: &str = r#"if [ -e /etc/kubernetes/manifests/etcd.yaml ] || [ -e "$2/etcd.yaml" ]; then echo member; fi
 if [ -e "$1" ]; then stat -c %Y "$1"; fi"#;
 /// Prints the name of the node's member, which kubeadm's configuration may have chosen.
-const MEMBER_NAME: &str = r#"cat /etc/kubernetes/manifests/etcd.yaml "$1/etcd.yaml" 2>/dev/null | sed -n 's/^ *- --name=//p' | tail -n 1"#;
+const PRINT_MEMBER_NAME: &str = r#"cat /etc/kubernetes/manifests/etcd.yaml "$1/etcd.yaml" 2>/dev/null | sed -n 's/^ *- --name=//p' | tail -n 1"#;
 /// Writes the data of the backup into a new folder, with the program in etcd's image. A backup contains the cluster's CA, because each
 /// namespace has it in a `ConfigMap`.
 ///
@@ -56,22 +59,22 @@ rm -rf "$new"
 "$program" snapshot restore "$backup" --data-dir "$new" "$@" 2>&1
 grep -aqF -- "$(sed -n 5p "$ca")" "$backup" || { echo "Error: the backup is of another cluster: it does not contain $ca"; exit 1; }"#;
 /// Makes the kubelet stop the API server and etcd.
-const HOLD: &str = r#"set -eu
+const HOLD_MANIFESTS: &str = r#"set -eu
 mkdir -p "$1"
 for name in etcd kube-apiserver; do
   manifest=/etc/kubernetes/manifests/$name.yaml
   [ ! -e $manifest ] || mv $manifest "$1/"
 done"#;
-const RUNNING: &str = "crictl ps --name '^(etcd|kube-apiserver)$' -q";
+const LIST_ETCD_AND_API_SERVER: &str = "crictl ps --name '^(etcd|kube-apiserver)$' -q";
 /// Replaces the data, and lets etcd start.
-const SWAP: &str = r#"set -eu
+const SWAP_DATA: &str = r#"set -eu
 [ ! -e /var/lib/etcd/member ] || mv /var/lib/etcd/member "$(mktemp -d /var/lib/etcd-before-restore.XXXX)/"
 mv "$1/member" /var/lib/etcd/
 rm -r "$1" "$2"
 mv "$3/etcd.yaml" /etc/kubernetes/manifests/"#;
-const START_API: &str = r#"mv "$1/kube-apiserver.yaml" /etc/kubernetes/manifests/"#;
+const START_API_SERVER: &str = r#"mv "$1/kube-apiserver.yaml" /etc/kubernetes/manifests/"#;
 /// Restarts what remembers the state from before, if the node has joined.
-const FORGET: &str = r#"[ -e /etc/kubernetes/kubelet.conf ] || exit 0
+const RESTART_CLIENTS: &str = r#"[ -e /etc/kubernetes/kubelet.conf ] || exit 0
 ids=$(crictl ps --name '^kube-(controller-manager|scheduler)$' -q)
 [ -z "$ids" ] || crictl --timeout 1m stop --timeout 10 $ids >/dev/null
 systemctl restart kubelet"#;
@@ -96,296 +99,344 @@ pub struct Restore {
     pub nodes: Option<Selector>,
     /// Raise all revisions by a billion, and mark the old ones as compacted. Otherwise clients of the API server can take old objects for
     /// newer ones.
-    #[serde(default = "yes")]
+    #[serde(default = "default_bump_revision")]
     pub bump_revision: bool,
     /// Restore although other members still run. There are then two clusters with different data.
     #[serde(default)]
     pub r#unsafe: bool,
 }
 
-fn yes() -> bool {
+fn default_bump_revision() -> bool {
     true
 }
 
 impl RunStep for Restore {
-    fn needs(&self) -> Needs {
-        Needs::OwnControlPlanes
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::UnmanagedKubernetes
     }
 
     fn describe(&self) -> String {
-        let nodes = self
-            .nodes
-            .as_ref()
-            .map(|nodes| format!(" of {nodes}"))
-            .unwrap_or_default();
+        let nodes = with_prefix(" of ", self.nodes.as_ref());
         let revisions = if self.bump_revision {
             ""
         } else {
             ", with the old revisions"
         };
-        let others = if self.r#unsafe {
+        let other_members = if self.r#unsafe {
             ", even if other members run"
         } else {
             ""
         };
-        format!("restore etcd{nodes} from the last backup{revisions}{others}")
+        format!("restore etcd{nodes} from the last backup{revisions}{other_members}")
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if !cluster.has_backup {
             findings.wrong_with(
-                at,
+                path,
                 "there is no backup at this point",
                 "add a task with `backup` before it",
             );
         }
-        let Some(nodes) = &self.nodes else { return };
-        cluster.only_control_planes(nodes, "workers have no etcd", &at.key("nodes"), findings);
+
+        if let Some(nodes) = &self.nodes {
+            cluster.check_joined_control_planes(
+                nodes,
+                "workers have no etcd",
+                &path.key("nodes"),
+                findings,
+            );
+        }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
-        let work = Restoring {
-            world,
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
+        let control_planes = inspect_control_planes(context, &cluster).await?;
+        let nodes = self.select_nodes(&cluster, &control_planes).await?;
+
+        let left_out: Vec<&ControlPlane> = control_planes
+            .iter()
+            .filter(|other| !nodes.iter().any(|node| node.name == other.node.name))
+            .collect();
+        let left_out_members: Vec<&str> = left_out
+            .iter()
+            .filter(|other| other.has_member)
+            .map(|other| other.node.name.as_str())
+            .collect();
+        let restores_all_members = left_out_members.is_empty();
+        if !restores_all_members && !self.r#unsafe {
+            return Err(StepError::Failed(format!(
+                "{} would still run the cluster as it was before; restore or reset them too",
+                left_out_members.join(", ")
+            )));
+        }
+
+        let backup = read_newest_backup(&control_planes).await?;
+        let procedure = RestoreProcedure {
+            context,
             cluster: &cluster,
+            nodes: &nodes,
             stop: task.stop,
         };
-        let all = work.inspect().await?;
-        let mut nodes: Vec<Arc<Node>> = all
-            .iter()
-            .filter(|found| found.member)
-            .map(|found| found.node.clone())
-            .collect();
-        if let Some(selector) = &self.nodes {
-            nodes = select(&cluster, selector, false).await?;
+        procedure.unpack_backup(&backup, self.bump_revision).await?;
+
+        procedure.stop_etcd_and_api_servers().await?;
+        if restores_all_members {
+            context.events.publish(Event::Restored {});
         }
-        let is_chosen = |node: &Node| nodes.iter().any(|chosen| chosen.name == node.name);
-        let others: Vec<&Found> = all.iter().filter(|found| !is_chosen(&found.node)).collect();
-        let running: Vec<&str> = others
-            .iter()
-            .filter(|found| found.member)
-            .map(|found| found.node.name.as_str())
-            .collect();
-        if !running.is_empty() && !self.r#unsafe {
-            let what = format!(
-                "{} would still run the cluster as it was before; restore or reset them too",
-                running.join(", ")
-            );
-            return Err(StepError::Failed(what));
-        }
-        let newest = all
-            .iter()
-            .filter(|found| found.backup.is_some())
-            .max_by_key(|found| found.backup);
-        let source = newest
-            .ok_or_else(|| StepError::Failed(format!("no control plane has a backup in {FILE}")))?;
-        let backup = source.node.read(FILE).await?;
-        work.unpack(&nodes, &backup, self.bump_revision).await?;
-        work.replace(&nodes, running.is_empty()).await?;
-        if running.is_empty() {
+        procedure.start_with_restored_data().await?;
+
+        if restores_all_members {
             // the backup contains them as members of the cluster
-            for other in others {
+            for other in left_out {
                 cluster.dismiss(&other.node).await?;
-                delete_object(world, &cluster, &other.node).await?;
+                delete_node_object(context, &cluster, &other.node).await?;
             }
         }
-        work.settle(&nodes).await
+        procedure.restart_clients().await
     }
 }
 
-/// What a control plane has.
-struct Found {
+impl Restore {
+    async fn select_nodes(
+        &self,
+        cluster: &Cluster,
+        control_planes: &[ControlPlane],
+    ) -> Result<Vec<Arc<Node>>> {
+        if let Some(selector) = &self.nodes {
+            return Ok(select(cluster, selector, false).await?);
+        }
+
+        let with_member = control_planes
+            .iter()
+            .filter(|control_plane| control_plane.has_member);
+        Ok(with_member
+            .map(|control_plane| control_plane.node.clone())
+            .collect())
+    }
+}
+
+/// What a control plane has before the restore. One that does not run has nothing.
+struct ControlPlane {
     node: Arc<Node>,
-    member: bool,
-    /// When its backup was written.
-    backup: Option<u64>,
+    has_member: bool,
+    /// When its backup was written, in seconds since 1970.
+    backup_time: Option<u64>,
+}
+
+async fn inspect_control_planes(context: &World, cluster: &Cluster) -> Result<Vec<ControlPlane>> {
+    let mut control_planes = Vec::new();
+    for node in cluster.control_planes() {
+        let mut control_plane = ControlPlane {
+            node: node.clone(),
+            has_member: false,
+            backup_time: None,
+        };
+
+        if let Some(state) = node.trouble().await? {
+            context.events.warn(format!(
+                "{} {state}; never start it again as it is: it has the old data",
+                node.name
+            ));
+        } else {
+            let output = node
+                .script(INSPECT, &[BACKUP_FILE, HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
+                .await?;
+            control_plane.has_member = output.contains("member");
+            control_plane.backup_time = output.lines().find_map(|line| line.parse().ok());
+        }
+        control_planes.push(control_plane);
+    }
+    Ok(control_planes)
+}
+
+async fn read_newest_backup(control_planes: &[ControlPlane]) -> Result<Bytes> {
+    let newest = control_planes
+        .iter()
+        .filter(|control_plane| control_plane.backup_time.is_some())
+        .max_by_key(|control_plane| control_plane.backup_time);
+
+    match newest {
+        Some(control_plane) => Ok(control_plane.node.read(BACKUP_FILE).await?),
+        None => Err(StepError::Failed(format!(
+            "no control plane has a backup in {BACKUP_FILE}"
+        ))),
+    }
 }
 
 /// The name in the node's manifest of etcd; without one, the container's.
 async fn member_name(node: &Node) -> Result<String> {
     let output = node
-        .script(MEMBER_NAME, &[HELD], ASK)
-        .await
-        .map_err(NodeError::from)?;
-    Ok(output
-        .split_whitespace()
-        .next()
-        .unwrap_or(&node.name)
-        .to_owned())
+        .script(PRINT_MEMBER_NAME, &[HELD_MANIFESTS_DIR], COMMAND_TIMEOUT)
+        .await?;
+    let name = output.split_whitespace().next().unwrap_or(&node.name);
+    Ok(name.to_owned())
 }
 
-struct Restoring<'a> {
-    world: &'a World,
-    cluster: &'a Arc<Cluster>,
+/// What all members of the restored cluster are told.
+struct UnpackOptions {
+    initial_cluster: String,
+    cluster_token: String,
+    bump_revision: bool,
+}
+
+async fn unpack_backup_on(node: &Node, backup: &[u8], options: &UnpackOptions) -> Result<()> {
+    node.write(BACKUP_COPY, 0o600, backup).await?;
+
+    let url = peer_url(node.address);
+    let name = member_name(node).await?;
+    let mut args = vec![
+        BACKUP_COPY,
+        RESTORED_DATA_DIR,
+        HELD_MANIFESTS_DIR,
+        IMAGE_ROOT,
+        path::CA,
+    ];
+    args.extend(["--name", &name]);
+    args.extend(["--initial-cluster", &options.initial_cluster]);
+    args.extend(["--initial-cluster-token", &options.cluster_token]);
+    args.extend(["--initial-advertise-peer-urls", &url]);
+    if options.bump_revision {
+        args.extend(["--bump-revision", "1000000000", "--mark-compacted"]);
+    }
+
+    match node.script(UNPACK_BACKUP, &args, UNPACK_TIMEOUT).await {
+        Ok(_) => Ok(()),
+        Err(error) => Err(StepError::Failed(format!(
+            "cannot restore {}: {}; nothing has changed",
+            node.name,
+            extract_error(&error.to_string())
+        ))),
+    }
+}
+
+struct RestoreProcedure<'a> {
+    context: &'a World,
+    cluster: &'a Cluster,
+    /// The control planes that get the data.
+    nodes: &'a [Arc<Node>],
     stop: &'a Stop,
 }
 
-impl Restoring<'_> {
-    async fn inspect(&self) -> Result<Vec<Found>> {
-        let mut all = Vec::new();
-        for node in self.cluster.control_planes() {
-            if let Some(state) = node.trouble().await.map_err(NodeError::from)? {
-                self.world.events.warn(format!(
-                    "{} {state}; never start it again as it is: it has the old data",
-                    node.name
-                ));
-                all.push(Found {
-                    node: node.clone(),
-                    member: false,
-                    backup: None,
-                });
-                continue;
-            }
-            let said = node
-                .script(INSPECT, &[FILE, HELD], ASK)
-                .await
-                .map_err(NodeError::from)?;
-            let backup = said.lines().find_map(|line| line.parse().ok());
-            all.push(Found {
-                node: node.clone(),
-                member: said.contains("member"),
-                backup,
-            });
+impl RestoreProcedure<'_> {
+    /// Writes the new data next to the old one, while etcd still runs: a bad backup changes nothing.
+    async fn unpack_backup(&self, backup: &[u8], bump_revision: bool) -> Result<()> {
+        let mut members = Vec::new();
+        for node in self.nodes {
+            let name = member_name(node).await?;
+            members.push(format!("{name}={}", peer_url(node.address)));
         }
-        Ok(all)
+
+        let options = UnpackOptions {
+            initial_cluster: members.join(","),
+            // another token gives members and cluster other IDs, so that an old member cannot take part
+            cluster_token: format!("restored-{}", Stamp::now().wall.as_second()),
+            bump_revision,
+        };
+        for_each_node(
+            "restore",
+            self.nodes,
+            Concurrency::Sequential,
+            self.stop,
+            async |node| unpack_backup_on(node, backup, &options).await,
+        )
+        .await
     }
 
-    /// Writes the new data next to the old one, while etcd still runs: a bad backup changes nothing.
-    async fn unpack(&self, nodes: &[Arc<Node>], backup: &[u8], bump_revision: bool) -> Result<()> {
-        let mut members = Vec::new();
-        for node in nodes {
-            members.push(format!(
-                "{}={}",
-                member_name(node).await?,
-                peer_url(node.address)
-            ));
+    async fn stop_etcd_and_api_servers(&self) -> Result<()> {
+        let began = Stamp::now();
+        for node in self.nodes {
+            self.context
+                .publish_node_change(node, NodeChange::EtcdStopped { began });
         }
-        let members = members.join(",");
-        // another token gives members and cluster other IDs, so that an old member cannot take part
-        let token = format!("restored-{}", Stamp::now().wall.as_second());
-        each("restore", nodes, false, self.stop, async |node| {
-            node.write(COPY, 0o600, backup).await?;
-            let url = peer_url(node.address);
-            let name = member_name(node).await?;
-            let mut args = vec![COPY, NEW, HELD, IMAGE_ROOT, path::CA];
-            args.extend([
-                "--name",
-                &name,
-                "--initial-cluster",
-                &members,
-                "--initial-cluster-token",
-                &token,
-            ]);
-            args.extend(["--initial-advertise-peer-urls", &url]);
-            if bump_revision {
-                args.extend(["--bump-revision", "1000000000", "--mark-compacted"]);
+
+        self.run_script(self.nodes, HOLD_MANIFESTS, &[HELD_MANIFESTS_DIR])
+            .await?;
+        self.wait_on_each_node("no API server and no etcd runs", async |node| {
+            let containers = node
+                .script(LIST_ETCD_AND_API_SERVER, &[], COMMAND_TIMEOUT)
+                .await?;
+            match containers.lines().count() {
+                0 => Ok(()),
+                count => Err(format!("{count} containers run").into()),
             }
-            let unpacked = node.script(UNPACK_BACKUP, &args, UNPACK).await;
-            let refused = |why: &str| {
-                StepError::Failed(format!(
-                    "cannot restore {}: {why}; nothing has changed",
-                    node.name
-                ))
-            };
-            unpacked
-                .map(drop)
-                .map_err(|e| refused(error_in(&e.to_string())))
         })
         .await
     }
 
-    /// Stops the API servers and etcd everywhere, replaces the data, and starts them.
-    async fn replace(&self, nodes: &[Arc<Node>], all: bool) -> Result<()> {
-        let began = Stamp::now();
-        for node in nodes {
-            self.world.events.publish(Event::NodeChanged {
-                node: node.name.clone(),
-                change: NodeChange::EtcdStopped { began },
-            });
+    /// Replaces the data, and starts first etcd, then the API servers.
+    async fn start_with_restored_data(&self) -> Result<()> {
+        let swap_args = [RESTORED_DATA_DIR, BACKUP_COPY, HELD_MANIFESTS_DIR];
+        self.run_script(self.nodes, SWAP_DATA, &swap_args).await?;
+        for node in self.nodes {
+            self.context
+                .publish_node_change(node, NodeChange::EtcdStarted);
         }
-        self.script(nodes, HOLD, &[HELD]).await?;
-        self.until(
-            "no API server and no etcd runs",
-            nodes,
-            async |node| match node
-                .script(RUNNING, &[], ASK)
-                .await
-                .map_err(|e| e.to_string())?
-                .lines()
-                .count()
-            {
-                0 => Ok(()),
-                count => Err(format!("{count} containers run")),
-            },
-        )
-        .await?;
-        if all {
-            self.world.events.publish(Event::Restored {});
-        }
-        self.script(nodes, SWAP, &[NEW, COPY, HELD]).await?;
-        for node in nodes {
-            self.world.events.publish(Event::NodeChanged {
-                node: node.name.clone(),
-                change: NodeChange::EtcdStarted,
-            });
-        }
-        self.until("etcd has a leader", nodes, async |node| {
-            match status(node).await? {
-                status if status.leader == MemberId(0) => Err("it knows no leader".into()),
-                _ => Ok(()),
-            }
+        self.wait_on_each_node("etcd has a leader", async |node| {
+            check_knows_leader(&status(node).await?)
         })
         .await?;
-        self.script(nodes, START_API, &[HELD]).await?;
-        self.until("the API server is ready", nodes, async |node| {
-            self.cluster.api_server(node).await
+
+        self.run_script(self.nodes, START_API_SERVER, &[HELD_MANIFESTS_DIR])
+            .await?;
+        self.wait_on_each_node("the API server is ready", async |node| {
+            Ok(self.cluster.api_server(node).await?)
         })
         .await
     }
 
     /// Restarts what remembers the state from before, on all nodes of the cluster.
-    async fn settle(&self, nodes: &[Arc<Node>]) -> Result<()> {
-        let mut running = Vec::new();
+    async fn restart_clients(&self) -> Result<()> {
+        let mut running_nodes = Vec::new();
         for node in &self.cluster.nodes {
-            if node.trouble().await.map_err(NodeError::from)?.is_none() {
-                running.push(node.clone());
+            let is_running = node.trouble().await?.is_none();
+            if is_running {
+                running_nodes.push(node.clone());
             }
         }
-        self.script(&running, FORGET, &[]).await?;
-        self.until("the node is Ready", nodes, async |node| {
-            self.cluster.settled(node).await
+
+        self.run_script(&running_nodes, RESTART_CLIENTS, &[])
+            .await?;
+        self.wait_on_each_node("the node is Ready", async |node| {
+            Ok(self.cluster.settled(node).await?)
         })
         .await
     }
 
-    async fn script(&self, nodes: &[Arc<Node>], script: &str, args: &[&str]) -> Result<()> {
-        each("restore", nodes, true, self.stop, async |node| {
-            Ok(node
-                .script(script, args, ASK)
-                .await
-                .map(drop)
-                .map_err(NodeError::from)?)
-        })
+    async fn run_script(&self, nodes: &[Arc<Node>], script: &str, args: &[&str]) -> Result<()> {
+        for_each_node(
+            "restore",
+            nodes,
+            Concurrency::Parallel,
+            self.stop,
+            async |node| {
+                node.script(script, args, COMMAND_TIMEOUT).await?;
+                Ok(())
+            },
+        )
         .await
     }
 
-    /// Waits until a check succeeds on all nodes, and reports it.
-    async fn until(
+    /// Waits until a check succeeds on each node that gets the data, and reports it.
+    async fn wait_on_each_node(
         &self,
-        what: &str,
-        nodes: &[Arc<Node>],
-        check: impl AsyncFn(&Node) -> Result<(), String>,
+        condition: &str,
+        check: impl AsyncFn(&Node) -> Result<(), NotYet>,
     ) -> Result<()> {
-        each("restore", nodes, true, self.stop, async |node| {
-            self.world
-                .until(
-                    &format!("{}: {what}", node.name),
-                    SETTLE,
-                    self.stop,
-                    async || check(node).await,
-                )
-                .await
-        })
+        for_each_node(
+            "restore",
+            self.nodes,
+            Concurrency::Parallel,
+            self.stop,
+            async |node| {
+                let condition = format!("{}: {condition}", node.name);
+                self.context
+                    .wait_until(&condition, EFFECT_TIMEOUT, self.stop, async || {
+                        check(node).await
+                    })
+                    .await
+            },
+        )
         .await
     }
 }
@@ -455,7 +506,8 @@ mod tests {
     #[test]
     fn a_backup_is_unpacked_by_a_program_that_can_do_it() {
         let etcdctl = (IN_IMAGE, "etcdctl");
-        let (etcdutl, node_etcdutl) = ((IN_IMAGE, "etcdutl"), (IN_NODE, "etcdutl"));
+        let etcdutl = (IN_IMAGE, "etcdutl");
+        let node_etcdutl = (IN_NODE, "etcdutl");
 
         for (version, programs, (place, name)) in [
             ("3.5.24", &[etcdctl, etcdutl, node_etcdutl][..], etcdutl),
@@ -473,7 +525,7 @@ mod tests {
         let output = unpack_with("3.6.4", &[(IN_IMAGE, "etcdctl")]);
 
         assert!(
-            error_in(&output).contains("has no etcdutl: copy the one of its release"),
+            extract_error(&output).contains("has no etcdutl: copy the one of its release"),
             "{output}"
         );
     }

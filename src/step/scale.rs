@@ -1,13 +1,16 @@
 //! `scale`: adds nodes and joins them, or removes the last ones.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::reset::take_out;
-use super::{Join, Needs, Order, Result, RunStep, Shape, StepError, TaskContext, World, join};
-use crate::cluster::node::{Node, NodeError, Role};
+use super::reset::remove_from_cluster;
+use super::{
+    Join, Order, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World,
+};
+use crate::cluster::node::{Node, Role};
 use crate::cluster::{NodePlace, Topology, remove_node};
 use crate::fault::FaultPoints;
 use crate::sys::stop::Stop;
@@ -43,34 +46,35 @@ impl Scale {
             .control_planes
             .unwrap_or_else(|| topology.count(Role::ControlPlane));
         let workers = self.workers.unwrap_or_else(|| topology.count(Role::Worker));
+
         topology
             .resized(control_planes, workers)
-            .map_err(|e| StepError::Failed(format!("cannot scale: {e}")))
+            .map_err(|error| StepError::failed("cannot scale", error))
     }
 }
 
 impl RunStep for Scale {
     const CHANGES_NODES: bool = true;
 
-    fn needs(&self) -> Needs {
-        Needs::OwnControlPlanes
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::UnmanagedKubernetes
     }
 
     fn describe(&self) -> String {
-        let parts = [
-            ("control planes", self.control_planes),
-            ("workers", self.workers),
-        ];
-        let parts: Vec<String> = parts
-            .into_iter()
-            .filter_map(|(what, n)| n.map(|n| format!("{n} {what}")))
-            .collect();
+        let mut sizes = Vec::new();
+        if let Some(count) = self.control_planes {
+            sizes.push(format!("{count} control planes"));
+        }
+        if let Some(count) = self.workers {
+            sizes.push(format!("{count} workers"));
+        }
+
         let order = if self.order == Order::default() {
             String::new()
         } else {
             format!(", {}", self.order.as_str())
         };
-        format!("scale to {}{order}", parts.join(" and "))
+        format!("scale to {}{order}", sizes.join(" and "))
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
@@ -80,126 +84,117 @@ impl RunStep for Scale {
         })
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        match self.resized(&cluster.topology) {
-            Err(why) => findings.wrong(at, why.to_string()),
-            Ok((topology, _)) if topology.nodes == cluster.topology.nodes => {
-                findings.wrong(at, "the cluster has this size already");
-            }
-            Ok((topology, _)) => {
-                let before = cluster.topology.numbered();
-                let after = topology.numbered();
-                cluster.topology = topology;
-                cluster.joined.retain(|node| after.contains(node));
-                cluster.join(&after.difference(&before).copied().collect());
-            }
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        let resized = match self.resized(&cluster.topology) {
+            Ok((topology, _new_nodes)) => topology,
+            Err(error) => return findings.wrong(path, error.to_string()),
+        };
+        if resized.nodes == cluster.topology.nodes {
+            return findings.wrong(path, "the cluster has this size already");
         }
+
+        let nodes_before = cluster.topology.numbered();
+        let nodes_after = resized.numbered();
+        cluster.topology = resized;
+        cluster.joined.retain(|node| nodes_after.contains(node));
+        cluster.record_joins(&nodes_after.difference(&nodes_before).copied().collect());
     }
 
-    /// `world` always matches the cluster, even after a failure: removed nodes are gone from it, and created ones are in it, joined or not.
-    async fn run_alone(&self, world: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
-        let (wanted, new) = self.resized(&world.topology)?;
-        let stays = |node: &Arc<Node>| wanted.nodes.iter().any(|place| place.name == node.name);
-        // Workers before control planes, highest number first.
-        let mut leaving: Vec<Arc<Node>> = cluster
-            .nodes
-            .iter()
-            .filter(|node| !stays(node))
-            .cloned()
-            .collect();
-        leaving.sort_by_key(|node| {
-            (
-                node.role == Role::ControlPlane,
-                std::cmp::Reverse(node.index),
-            )
+    /// `context` always matches the cluster, even after a failure: removed nodes are gone from it, and created ones are in it, joined or not.
+    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
+        let (resized, new_nodes) = self.resized(&context.topology)?;
+
+        let mut leaving = cluster.nodes.clone();
+        leaving.retain(|node| {
+            !resized
+                .nodes
+                .iter()
+                .any(|planned| planned.name == node.name)
         });
+        // Workers before control planes, highest number first.
+        leaving.sort_by_key(|node| (node.role == Role::ControlPlane, Reverse(node.index)));
         for node in leaving {
             if task.stop.soft.is_cancelled() {
                 return Err(StepError::Stopped);
             }
-            leave(world, &node, task.stop).await?;
+            reset_and_delete_node(context, &node, task.stop).await?;
         }
-        if new.is_empty() {
-            Ok(())
-        } else {
-            add(world, wanted, &new, self.order, task.stop).await
+
+        if new_nodes.is_empty() {
+            return Ok(());
         }
+        add_and_join_nodes(context, resized, &new_nodes, self.order, task.stop).await
     }
 }
 
-/// Removes a node from the cluster, and deletes its container.
-async fn leave(world: &mut World, node: &Node, stop: &Stop) -> Result<()> {
-    take_out(world, &world.cluster()?, node, stop).await?;
-    delete_container(world, node).await?;
-    world.events.note(format!(
+async fn reset_and_delete_node(context: &mut World, node: &Node, stop: &Stop) -> Result<()> {
+    let cluster = context.cluster()?;
+    remove_from_cluster(context, &cluster, node, stop).await?;
+    delete_container(context, node).await?;
+
+    context.events.note(format!(
         "{} has left the cluster, and its container was removed",
         node.name
     ));
     Ok(())
 }
 
-/// Deletes a node's container, and removes it from the world.
-pub(super) async fn delete_container(world: &mut World, node: &Node) -> Result<()> {
-    if let Some(observer) = &mut world.observer {
+/// Deletes a node's container, and removes the node from the context.
+pub(super) async fn delete_container(context: &mut World, node: &Node) -> Result<()> {
+    if let Some(observer) = &mut context.observer {
         observer.forget(&node.name);
     }
-    let rest = world.cluster()?.without(&node.name);
-    if rest.nodes.is_empty() {
-        world.cluster = None;
+
+    let remaining = context.cluster()?.without(&node.name);
+    if remaining.nodes.is_empty() {
+        context.cluster = None;
     } else {
-        world.cluster = Some(Arc::new(rest));
-        world.topology.nodes.retain(|place| place.name != node.name);
+        context.cluster = Some(Arc::new(remaining));
+        context
+            .topology
+            .nodes
+            .retain(|planned| planned.name != node.name);
     }
-    Ok(remove_node(world.runtime.as_ref(), &node.name)
-        .await
-        .map_err(NodeError::from)?)
+
+    remove_node(context.runtime.as_ref(), &node.name).await?;
+    Ok(())
 }
 
-/// Creates new nodes, adds them to the world, and joins them.
-pub(super) async fn add(
-    world: &mut World,
-    wanted: Topology,
-    new: &[NodePlace],
+/// As [`add_nodes`], and joins them.
+pub(super) async fn add_and_join_nodes(
+    context: &mut World,
+    topology: Topology,
+    new_nodes: &[NodePlace],
     order: Order,
     stop: &Stop,
 ) -> Result<()> {
-    let joining = create_nodes(world, wanted, new, stop).await?;
-    join::these(
-        world,
-        &world.cluster()?,
-        &joining,
-        &Join {
-            order,
-            ..Join::default()
-        },
-        stop,
-    )
-    .await
+    let nodes = add_nodes(context, topology, new_nodes, stop).await?;
+
+    let join = Join {
+        order,
+        ..Join::default()
+    };
+    join.join_nodes(context, &context.cluster()?, &nodes, stop)
+        .await
 }
 
-/// Creates new nodes, and adds them to the world.
-pub(super) async fn create_nodes(
-    world: &mut World,
-    wanted: Topology,
-    new: &[NodePlace],
+/// Creates new nodes, and adds them to the context. `topology` is the cluster with them.
+pub(super) async fn add_nodes(
+    context: &mut World,
+    topology: Topology,
+    new_nodes: &[NodePlace],
     stop: &Stop,
 ) -> Result<Vec<Arc<Node>>> {
-    let grown = Arc::new(
-        world
-            .cluster()?
-            .grow(&world.creation(&wanted, stop), new)
-            .await?,
-    );
-    world.cluster = Some(grown.clone());
-    world.topology = wanted;
-    let created: Vec<Arc<Node>> = grown
-        .nodes
-        .iter()
-        .filter(|node| new.iter().any(|place| place.name == node.name))
-        .cloned()
-        .collect();
-    if let Some(observer) = &mut world.observer {
+    let options = context.create_options(&topology, stop);
+    let grown = context.cluster()?.grow(&options, new_nodes).await?;
+
+    let mut created = grown.nodes.clone();
+    created.retain(|node| new_nodes.iter().any(|planned| planned.name == node.name));
+    context.cluster = Some(Arc::new(grown));
+    context.topology = topology;
+
+    if let Some(observer) = &mut context.observer {
         for node in &created {
             observer.add(node);
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Needs, Result, Shape, StepError, World};
+use super::{ImageNeed, PlannedCluster, Prerequisite, Result, StepError, World};
 use crate::cluster::Topology;
 use crate::fault::FaultPoints;
 use crate::sys::stop::Stop;
@@ -15,39 +15,48 @@ pub(crate) trait RunStep {
     const CHANGES_NODES: bool = false;
 
     /// What must exist before it can run. Most steps that create or remove nodes need nothing.
-    fn needs(&self) -> Needs {
+    fn prerequisite(&self) -> Prerequisite {
         if Self::CHANGES_NODES {
-            Needs::Nothing
+            Prerequisite::Nothing
         } else {
-            Needs::Nodes
+            Prerequisite::Nodes
         }
+    }
+
+    /// The images that it needs in addition to those of the cluster's nodes. They are provided before the first node starts.
+    fn image_needs(&self, _topology: &Topology) -> Vec<ImageNeed<'_>> {
+        Vec::new()
     }
 
     /// What it does, in one line for `--dry-run`, logs and reports.
     fn describe(&self) -> String;
 
     /// How long it takes at least: a shorter `timeout` is a mistake.
-    fn least_time(&self, _cluster: &Shape) -> Duration {
+    fn min_duration(&self, _cluster: &PlannedCluster) -> Duration {
         Duration::ZERO
     }
 
-    /// Finds mistakes that would otherwise only show in a running cluster. `at` is the step's place in the file. `cluster` is the state
+    /// Finds mistakes that would otherwise only show in a running cluster. `path` is the step's place in the file. `cluster` is the state
     /// after the earlier tasks; the method updates it for the later ones.
-    fn check(&self, _at: &Path, _cluster: &mut Shape, _findings: &mut Findings<'_>) {}
+    fn check(&self, _path: &Path, _cluster: &mut PlannedCluster, _findings: &mut Findings<'_>) {}
 
     /// What faults can wait for during the step; `None` if it does not support faults, as most steps that create or remove nodes.
-    fn fault_points(&self, _nodes: &Topology) -> Option<FaultPoints> {
-        (!Self::CHANGES_NODES).then(FaultPoints::default)
+    fn fault_points(&self, _topology: &Topology) -> Option<FaultPoints> {
+        if Self::CHANGES_NODES {
+            None
+        } else {
+            Some(FaultPoints::default())
+        }
     }
 
-    /// Runs the step.
-    async fn run(&self, _world: &World, _task: &TaskContext<'_>) -> Result<()> {
-        Err(StepError::NotInGroup)
+    /// Runs the step while other tasks may run.
+    async fn run(&self, _context: &World, _task: &TaskContext<'_>) -> Result<()> {
+        Err(StepError::NotAllowedInGroup)
     }
 
     /// Runs the step while no other task runs.
-    async fn run_alone(&self, world: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        self.run(world, task).await
+    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+        self.run(context, task).await
     }
 }
 
@@ -58,7 +67,6 @@ pub(crate) struct TaskContext<'a> {
     pub(crate) index: usize,
     /// The time limit of the step.
     pub(crate) timeout: Duration,
-    /// Stops the step.
     pub(crate) stop: &'a Stop,
 }
 

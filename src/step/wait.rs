@@ -7,7 +7,9 @@ use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Needs, Result, RunStep, Shape, TaskContext, World};
+use super::{
+    NotYet, PlannedCluster, Prerequisite, Result, RunStep, TaskContext, World, with_prefix,
+};
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, Role};
 use crate::cluster::{Cluster, Empty, look_up, member_list, select};
@@ -16,10 +18,8 @@ use crate::sys::wait::{Attempt, Patience, pause, wait};
 use crate::sys::words;
 use crate::workflow::{Findings, Path, Pick, Selector, Span};
 
-/// Time between two samples.
-const EVERY: Duration = Duration::from_millis(200);
-/// Time limit of one query.
-const ASK: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Waits for a time, or until nodes reach a state.
 ///
@@ -69,33 +69,29 @@ words! {
 }
 
 impl RunStep for Wait {
-    fn needs(&self) -> Needs {
+    fn prerequisite(&self) -> Prerequisite {
         match self.what {
-            WaitFor::Time(_) => Needs::Nothing,
-            WaitFor::Until(State::Running) => Needs::Nodes,
-            WaitFor::Until(State::Voter) => Needs::Init,
-            WaitFor::Until(State::ApiServer | State::Ready) => Needs::Kubernetes,
+            WaitFor::Time(_) => Prerequisite::Nothing,
+            WaitFor::Until(State::Running) => Prerequisite::Nodes,
+            WaitFor::Until(State::Voter) => Prerequisite::InitializedCluster,
+            WaitFor::Until(State::ApiServer | State::Ready) => Prerequisite::Kubernetes,
         }
     }
 
     fn describe(&self) -> String {
-        match self.what {
-            WaitFor::Time(time) => format!("wait {time}"),
-            WaitFor::Until(state) => {
-                let nodes = self
-                    .nodes
-                    .as_ref()
-                    .map_or_else(|| "all nodes".to_owned(), ToString::to_string);
-                let within = self
-                    .within
-                    .map(|within| format!(", at most {within}"))
-                    .unwrap_or_default();
-                format!("wait until {nodes} are {}{within}", state.as_str())
-            }
+        let state = match self.what {
+            WaitFor::Time(duration) => return format!("wait {duration}"),
+            WaitFor::Until(state) => state.as_str(),
+        };
+
+        let within = with_prefix(", at most ", self.within);
+        match &self.nodes {
+            Some(nodes) => format!("wait until {nodes} are {state}{within}"),
+            None => format!("wait until all nodes are {state}{within}"),
         }
     }
 
-    fn least_time(&self, _: &Shape) -> Duration {
+    fn min_duration(&self, _: &PlannedCluster) -> Duration {
         if let WaitFor::Time(time) = self.what {
             time.0
         } else {
@@ -103,135 +99,152 @@ impl RunStep for Wait {
         }
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let (WaitFor::Until(state), Some(nodes)) = (self.what, &self.nodes) else {
             return;
         };
-        let at = at.key("nodes");
+
+        let path = path.key("nodes");
         let selected = look_up(
             nodes,
             &cluster.topology,
             Empty::Allowed(self.allow_empty),
-            &at,
+            &path,
             findings,
         );
+
         if selected.workers() > 0 && matches!(state, State::ApiServer | State::Voter) {
             findings.wrong_with(
-                &at,
+                &path,
                 format!("a worker is never {:?}", state.as_str()),
                 "select control planes only",
             );
         } else if state != State::Running {
-            cluster.must_have_joined(&selected.nodes, &at, findings);
+            cluster.check_joined(&selected.nodes, &path, findings);
         }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let state = match self.what {
-            WaitFor::Time(time) => {
-                return Ok(pause(format!("wait of {time}"), time.0, &task.stop.soft).await?);
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        match self.what {
+            WaitFor::Time(duration) => {
+                pause(format!("wait of {duration}"), duration.0, &task.stop.soft).await?;
+                Ok(())
             }
-            WaitFor::Until(state) => state,
+            WaitFor::Until(state) => self.wait_for_state(state, context, task).await,
+        }
+    }
+}
+
+impl Wait {
+    async fn wait_for_state(
+        &self,
+        state: State,
+        context: &World,
+        task: &TaskContext<'_>,
+    ) -> Result<()> {
+        let cluster = context.cluster()?;
+        let selector = match &self.nodes {
+            Some(selector) => selector.clone(),
+            None => nodes_that_can_reach(state, &cluster),
         };
-        let cluster = world.cluster()?;
-        let all = match state {
-            State::Running | State::Ready => Selector::all(),
-            State::Voter if cluster.is_etcd_alone() => Selector::all(),
-            State::ApiServer | State::Voter => Selector(vec![Pick::ControlPlanes]),
-        };
-        let nodes = select(
-            &cluster,
-            self.nodes.as_ref().unwrap_or(&all),
-            self.allow_empty,
-        )
-        .await?;
+        let nodes = select(&cluster, &selector, self.allow_empty).await?;
         if nodes.is_empty() {
             return Ok(());
         }
-        // The task's timeout also stops this step, a moment later. Ending here first allows to report what was seen.
-        let limit = self.within.map_or(task.timeout, |within| within.0);
+
+        // The task's timeout also stops this step, a moment later. Ending here first allows to report the last sample.
         let patience = Patience {
-            limit,
-            every: EVERY,
+            limit: self.within.map_or(task.timeout, |within| within.0),
+            every: POLL_INTERVAL,
             stop: task.stop.soft.clone(),
         };
-        Ok(wait(
-            format!("{} {}", nodes.len(), state.as_str()),
-            &patience,
-            || look(&cluster, &nodes, state),
-        )
-        .await?)
+        let condition = format!("{} {}", nodes.len(), state.as_str());
+        wait(condition, &patience, || {
+            sample_nodes(&cluster, &nodes, state)
+        })
+        .await?;
+        Ok(())
     }
 }
 
-/// Samples all nodes: how many are in the state, and the errors of the others.
-async fn look(cluster: &Cluster, nodes: &[Arc<Node>], state: State) -> Attempt<()> {
-    let seen: Vec<Result<(), String>> = match state {
-        State::Running => join_all(nodes.iter().map(|node| running(node))).await,
-        State::ApiServer => join_all(nodes.iter().map(|node| cluster.api_server(node))).await,
-        State::Voter => join_all(nodes.iter().map(|node| voter(node))).await,
+fn nodes_that_can_reach(state: State, cluster: &Cluster) -> Selector {
+    match state {
+        State::Running | State::Ready => Selector::all(),
+        State::Voter if cluster.is_etcd_alone() => Selector::all(),
+        State::ApiServer | State::Voter => Selector(vec![Pick::ControlPlanes]),
+    }
+}
+
+/// Unless all nodes are in the state, reports how many are, and what was observed on the others.
+async fn sample_nodes(cluster: &Cluster, nodes: &[Arc<Node>], state: State) -> Attempt<()> {
+    let results = match state {
+        State::Running => join_all(nodes.iter().map(|node| check_running(node))).await,
+        State::ApiServer => {
+            join_all(nodes.iter().map(|node| check_api_server(cluster, node))).await
+        }
+        State::Voter => join_all(nodes.iter().map(|node| check_voter(node))).await,
         State::Ready => match cluster.ready_nodes().await {
-            Err(why) => return Attempt::NotYet(why),
-            Ok((ready, _)) => {
-                let is = |node: &Arc<Node>| {
-                    if ready.contains(&node.name) {
-                        Ok(())
-                    } else {
-                        Err("not Ready".to_owned())
-                    }
-                };
-                nodes.iter().map(is).collect()
-            }
+            Ok((ready, _)) => nodes.iter().map(|node| check_ready(node, &ready)).collect(),
+            Err(error) => return Attempt::NotYet(error),
         },
     };
-    let others: Vec<String> = nodes
-        .iter()
-        .zip(&seen)
-        .filter_map(|(node, seen)| Some(format!("{}: {}", node.name, seen.as_ref().err()?)))
-        .collect();
-    if others.is_empty() {
-        return Attempt::Done(());
-    }
-    Attempt::NotYet(format!(
-        "{} of {}, {}",
-        nodes.len() - others.len(),
-        nodes.len(),
-        others.join(", ")
-    ))
-}
 
-async fn running(node: &Node) -> Result<(), String> {
-    if let Some(trouble) = node.trouble().await.map_err(|e| e.to_string())? {
-        return Err(format!("the container {trouble}"));
-    }
-    let up = match node.role {
-        Role::Etcd => node.agent().ask(Call::Hello, ASK).await.map(drop),
-        Role::ControlPlane | Role::Worker => node.containerd(ASK).await,
-    };
-    match up {
-        // the node was restarted in the meantime
-        Err(AgentError::Lost { .. }) => node
-            .renew(ASK)
-            .await
-            .map_err(|e| e.to_string())
-            .and(Err("its agent was lost".into())),
-        answer @ (Ok(()) | Err(AgentError::Refused { .. } | AgentError::Late { .. })) => {
-            answer.map_err(|e| e.to_string())
+    let mut pending = Vec::new();
+    for (node, result) in nodes.iter().zip(results) {
+        if let Err(not_yet) = result {
+            pending.push(format!("{}: {}", node.name, not_yet.observation));
         }
     }
+
+    if pending.is_empty() {
+        return Attempt::Done(());
+    }
+    let total = nodes.len();
+    let in_state = total - pending.len();
+    Attempt::NotYet(format!("{in_state} of {total}, {}", pending.join(", ")))
+}
+
+async fn check_running(node: &Node) -> Result<(), NotYet> {
+    if let Some(state) = node.trouble().await? {
+        return Err(format!("the container {state}").into());
+    }
+
+    let reply = match node.role {
+        Role::Etcd => node.agent().ask(Call::Hello, QUERY_TIMEOUT).await.map(drop),
+        Role::ControlPlane | Role::Worker => node.containerd(QUERY_TIMEOUT).await,
+    };
+    match reply {
+        Ok(()) => Ok(()),
+        // the node was restarted in the meantime
+        Err(AgentError::Lost { .. }) => {
+            node.renew(QUERY_TIMEOUT).await?;
+            Err("its agent was lost".into())
+        }
+        Err(error @ (AgentError::Refused { .. } | AgentError::Late { .. })) => Err(error.into()),
+    }
+}
+
+async fn check_api_server(cluster: &Cluster, node: &Node) -> Result<(), NotYet> {
+    Ok(cluster.api_server(node).await?)
 }
 
 /// A learner refuses to return its list, so a member that returns it is a voter.
-async fn voter(node: &Node) -> Result<(), String> {
+async fn check_voter(node: &Node) -> Result<(), NotYet> {
     if !node.role.has_member() {
         return Err("a worker has no etcd member".into());
     }
-    let members = member_list(node, ASK).await?;
-    let votes = Member::of_node(&members, &node.name, node.address)
-        .is_some_and(|member| member.started() && !member.learner);
-    if votes {
+
+    let members = member_list(node, QUERY_TIMEOUT).await?;
+    match Member::of_node(&members, &node.name, node.address) {
+        Some(member) if member.started() && !member.learner => Ok(()),
+        _ => Err("its own list does not show it as a voter".into()),
+    }
+}
+
+fn check_ready(node: &Node, ready_nodes: &[String]) -> Result<(), NotYet> {
+    if ready_nodes.contains(&node.name) {
         Ok(())
     } else {
-        Err("its own list does not show it as a voter".into())
+        Err("not Ready".into())
     }
 }

@@ -4,7 +4,9 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::{FaultContext, Guard, Kind, Place, Refused, Scripts, Target};
+use crate::fault::{
+    CheckContext, FaultAction, FaultContext, Guard, InjectError, ScriptFailure, Scripts, Target,
+};
 use crate::workflow::{Findings, Selector, Size};
 
 /// `$1`: bits per second.
@@ -15,6 +17,8 @@ tc qdisc replace dev eth0 root tbf rate "${1}bit" burst 64kb latency 400ms 2>&1"
 awk '{ for (i = 1; i < NF; i++) if ($i == "overlimits") n += $(i + 1) } END { if (n) print "packets had to wait " n " times" }'"#,
     // restores the kernel's default
     heal: "tc qdisc del dev eth0 root 2>&1 || ! tc qdisc show dev eth0 root | grep -q tbf",
+    // also if the kernel module is missing
+    failure_means: ScriptFailure::NotApplicable,
 };
 
 /// Limits how fast nodes send.
@@ -39,7 +43,7 @@ pub struct Bandwidth {
 }
 
 #[async_trait]
-impl Kind for Bandwidth {
+impl FaultAction for Bandwidth {
     fn describe(&self) -> String {
         format!(
             "limit what {} sends to {} per second",
@@ -51,48 +55,43 @@ impl Kind for Bandwidth {
         vec![Target::network(&self.nodes)]
     }
 
-    fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
+    fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.rate == Size(0) {
             findings.wrong_with(
-                &place.at.key("rate"),
+                &context.path.key("rate"),
                 "nothing can be sent at this rate",
                 "use `partition` to cut nodes off",
             );
         }
     }
 
-    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        let bits = self.rate.0.saturating_mul(8).to_string();
-        // also if the kernel module is missing
-        Ok(Box::new(
-            SCRIPTS
-                .inject_on(
-                    context.nodes(&self.nodes).await?,
-                    vec![bits],
-                    Refused::NotApplicable,
-                )
-                .await?,
-        ))
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        let bits_per_second = self.rate.0.saturating_mul(8);
+        let nodes = context.select_nodes(&self.nodes).await?;
+
+        let guard = SCRIPTS
+            .inject_on(nodes, vec![bits_per_second.to_string()])
+            .await?;
+        Ok(Box::new(guard))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::SCRIPTS;
-    use crate::fault::scripts::run_here;
+    use crate::fault::scripts::run_locally;
+
+    fn proof_with_overlimits(count: u32) -> String {
+        let tc_output = format!(
+            "qdisc tbf 8001: root refcnt 2\n Sent 1 bytes 1 pkt (dropped 0, overlimits {count} requeues 0)\n backlog 0b 0p requeues 0"
+        );
+        let script = format!("tc() {{ echo '{tc_output}'; }}\n{}", SCRIPTS.prove);
+        run_locally(&script, &[]).stdout
+    }
 
     #[test]
     fn the_proof_is_how_often_the_bucket_was_empty() {
-        let tc = |waited: u32| {
-            let shown = format!(
-                "qdisc tbf 8001: root refcnt 2\n Sent 1 bytes 1 pkt (dropped 0, overlimits {waited} requeues 0)\n backlog 0b 0p requeues 0"
-            );
-            run_here(
-                &format!("tc() {{ echo '{shown}'; }}\n{}", SCRIPTS.prove),
-                &[],
-            )
-            .1
-        };
-        assert_eq!([tc(0), tc(42)], ["", "packets had to wait 42 times\n"]);
+        assert_eq!(proof_with_overlimits(0), "");
+        assert_eq!(proof_with_overlimits(42), "packets had to wait 42 times\n");
     }
 }

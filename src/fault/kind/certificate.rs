@@ -13,14 +13,17 @@ use serde::Deserialize;
 use crate::agent::pki::{Authority, Issued, Leaf, PkiError, Usage};
 use crate::cluster::node::{Node, NodeError, path};
 use crate::fault::scripts::run_proof;
-use crate::fault::{COMMAND, FaultContext, Guard, Kind, Refused, Target, all, any_proof};
+use crate::fault::{
+    COMMAND_TIMEOUT, FaultAction, FaultContext, Guard, InjectError, NodeErrors, NotApplicable,
+    Target, heal_after_failure, join_proofs, join_results,
+};
 use crate::workflow::Selector;
 
 const HOUR: Duration = Duration::from_hours(1);
 const DAY: Duration = Duration::from_hours(24);
 
 /// Prints the last log line since `$1` (containerd's timestamp) in which etcd or an API server reports the flaw `$2`.
-const LOGGED: &str = r#"cat /var/log/pods/kube-system_etcd-*/etcd/*.log /var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log 2>/dev/null |
+const FIND_FLAW_IN_LOGS: &str = r#"cat /var/log/pods/kube-system_etcd-*/etcd/*.log /var/log/pods/kube-system_kube-apiserver-*/kube-apiserver/*.log 2>/dev/null |
 awk -v since="$1" '$1 > since' | grep -oE "(x509|tls): [^\"]*($2)[^\"\\]*" | tail -n 1"#;
 
 /// Only one fault at a time may change a certificate; the file `$1` exists as long as one does.
@@ -67,14 +70,29 @@ pub enum Certificate {
 }
 
 impl Certificate {
-    /// Its files, without extension.
-    fn file(self) -> &'static str {
+    /// The path of the certificate and its key below the PKI folder, without extension.
+    fn file_stem(self) -> &'static str {
         match self {
             Self::EtcdServer => "etcd/server",
             Self::EtcdPeer => "etcd/peer",
             Self::EtcdHealthcheckClient => "etcd/healthcheck-client",
             Self::ApiserverEtcdClient => "apiserver-etcd-client",
         }
+    }
+
+    fn cert_path(self) -> String {
+        format!("{}/{}.crt", path::PKI, self.file_stem())
+    }
+
+    fn key_path(self) -> String {
+        format!("{}/{}.key", path::PKI, self.file_stem())
+    }
+
+    fn lock_path(self) -> String {
+        format!(
+            "/etc/kubernetes/joinder-{}.bad",
+            self.file_stem().replace('/', "-")
+        )
     }
 
     fn usage(self) -> Usage {
@@ -101,7 +119,7 @@ pub enum Flaw {
 }
 
 impl Flaw {
-    fn words(self) -> &'static str {
+    fn description(self) -> &'static str {
         match self {
             Self::Expired => "expired",
             Self::NotYetValid => "not yet valid",
@@ -111,7 +129,7 @@ impl Flaw {
     }
 
     /// The error from Go's verifier (`crypto/x509/verify.go`), as a regular expression.
-    fn logged(self) -> &'static str {
+    fn log_pattern(self) -> &'static str {
         match self {
             Self::Expired | Self::NotYetValid => "has expired or is not yet valid",
             Self::WrongCa => "signed by unknown authority",
@@ -122,141 +140,172 @@ impl Flaw {
 }
 
 #[async_trait]
-impl Kind for BadCertificate {
+impl FaultAction for BadCertificate {
     fn describe(&self) -> String {
         format!(
             "replace {}.crt on {} by one that is {}",
-            self.of.file(),
+            self.of.file_stem(),
             self.nodes,
-            self.flaw.words()
+            self.flaw.description()
         )
     }
 
     fn targets(&self) -> Vec<Target> {
-        vec![Target::file(format!("{}.crt", self.of.file()), &self.nodes)]
+        vec![Target::file(
+            format!("{}.crt", self.of.file_stem()),
+            &self.nodes,
+        )]
     }
 
-    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        if context.cluster.external_etcd.is_some() {
-            return Err(Refused::NotApplicable(
-                "kubeadm does not make the certificates of an external etcd".into(),
-            ));
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        let cluster = &context.shared.cluster;
+        if cluster.external_etcd.is_some() {
+            return Err(NotApplicable::ExternalEtcd.into());
         }
-        let nodes = context.nodes(&self.nodes).await?;
-        let control_planes = context.cluster.control_planes().cloned().collect();
-        let now = Timestamp::now();
-        let mut replaced = Replaced {
-            wanted: self.clone(),
-            since: now.to_string(),
+
+        let nodes = context.select_nodes(&self.nodes).await?;
+        let mut guard = ReplacedCertificates {
+            certificate: self.of,
+            flaw: self.flaw,
+            injected_at: Timestamp::now(),
             originals: Vec::new(),
-            control_planes,
+            control_planes: cluster.control_planes().cloned().collect(),
         };
+
         for node in nodes {
-            if let Err(refused) = replaced.replace(node, now).await {
-                return Err(refused.after_healing(&replaced).await);
+            if let Err(error) = guard.replace_on(node).await {
+                return Err(heal_after_failure(&guard, error).await);
             }
         }
-        Ok(Box::new(replaced))
+        Ok(Box::new(guard))
     }
 }
 
-/// An invalid certificate for a node.
-fn issue(
-    node: &Node,
-    wanted: &BadCertificate,
-    authority: &Authority,
-    at: Timestamp,
-) -> Result<Issued, PkiError> {
-    let mut leaf = Leaf::new(&node.name, wanted.of.usage());
-    leaf.dns = vec![node.name.clone(), "localhost".to_owned()];
-    leaf.addresses = vec![
-        IpAddr::V4(node.address),
-        Ipv4Addr::LOCALHOST.into(),
-        Ipv6Addr::LOCALHOST.into(),
-    ];
-    match wanted.flaw {
-        Flaw::Expired => (leaf.from, leaf.until) = (at - DAY, at - HOUR),
-        Flaw::NotYetValid => (leaf.from, leaf.until) = (at + HOUR, at + DAY),
-        Flaw::WrongCa => return Authority::make("etcd-ca")?.0.issue(&leaf),
-        Flaw::MissingSan => {
-            (leaf.dns, leaf.addresses) = (
-                vec!["nobody.invalid".to_owned()],
-                vec![Ipv4Addr::UNSPECIFIED.into()],
-            )
-        }
-    }
-    authority.issue(&leaf)
-}
-
-/// Nodes with an invalid certificate.
-struct Replaced {
-    wanted: BadCertificate,
-    since: String,
-    /// The original certificate and key.
-    originals: Vec<(Arc<Node>, [Bytes; 2])>,
+struct ReplacedCertificates {
+    certificate: Certificate,
+    flaw: Flaw,
+    injected_at: Timestamp,
+    originals: Vec<OriginalFiles>,
+    /// The nodes whose logs may show the flaw.
     control_planes: Vec<Arc<Node>>,
 }
 
-impl Replaced {
-    async fn replace(&mut self, node: Arc<Node>, now: Timestamp) -> Result<(), Refused> {
-        let [cert, key] = self.paths();
-        let read = async |file: &str| match node.read_if_there(file).await? {
-            Some(bytes) => Ok(bytes),
-            None => Err(Refused::NotApplicable(format!(
-                "{}: there is no {file}",
-                node.name
-            ))),
+/// The valid certificate and key of a node.
+struct OriginalFiles {
+    node: Arc<Node>,
+    cert: Bytes,
+    key: Bytes,
+}
+
+impl ReplacedCertificates {
+    async fn replace_on(&mut self, node: Arc<Node>) -> Result<(), InjectError> {
+        let original = OriginalFiles {
+            node: node.clone(),
+            cert: read_required_file(&node, &self.certificate.cert_path()).await?,
+            key: read_required_file(&node, &self.certificate.key_path()).await?,
         };
-        let original = [read(&cert).await?, read(&key).await?];
-        let (ca, ca_key) = (read(path::ETCD_CA).await?, read(path::ETCD_CA_KEY).await?);
-        let failed = |e: PkiError| Refused::Failed(format!("{}: {e}", node.name));
-        let authority = Authority::read(&String::from_utf8_lossy(&ca), &ca_key).map_err(failed)?;
-        let bad = issue(&node, &self.wanted, &authority, now).map_err(failed)?;
-        node.script(LOCK, &[&self.lock()], COMMAND).await?;
-        self.originals.push((node.clone(), original));
-        node.write(&key, 0o600, bad.key.as_bytes()).await?;
-        Ok(node.write(&cert, 0o644, bad.cert.as_bytes()).await?)
+
+        let ca_cert = read_required_file(&node, path::ETCD_CA).await?;
+        let ca_key = read_required_file(&node, path::ETCD_CA_KEY).await?;
+        let flawed = Authority::read(&String::from_utf8_lossy(&ca_cert), &ca_key)
+            .and_then(|authority| self.issue_flawed_certificate(&node, &authority))
+            .map_err(|source| InjectError::Certificate {
+                node: node.name.clone(),
+                source,
+            })?;
+
+        node.script(LOCK, &[&self.certificate.lock_path()], COMMAND_TIMEOUT)
+            .await?;
+        self.originals.push(original);
+        self.write_files(&node, flawed.cert.as_bytes(), flawed.key.as_bytes())
+            .await?;
+        Ok(())
     }
 
-    fn lock(&self) -> String {
-        format!(
-            "/etc/kubernetes/joinder-{}.bad",
-            self.wanted.of.file().replace('/', "-")
-        )
+    fn issue_flawed_certificate(
+        &self,
+        node: &Node,
+        authority: &Authority,
+    ) -> Result<Issued, PkiError> {
+        let mut leaf = Leaf::new(&node.name, self.certificate.usage());
+        leaf.dns = vec![node.name.clone(), "localhost".to_owned()];
+        leaf.addresses = vec![
+            IpAddr::V4(node.address),
+            Ipv4Addr::LOCALHOST.into(),
+            Ipv6Addr::LOCALHOST.into(),
+        ];
+
+        match self.flaw {
+            Flaw::Expired => {
+                leaf.from = self.injected_at - DAY;
+                leaf.until = self.injected_at - HOUR;
+            }
+            Flaw::NotYetValid => {
+                leaf.from = self.injected_at + HOUR;
+                leaf.until = self.injected_at + DAY;
+            }
+            Flaw::WrongCa => {
+                let (unknown_authority, _) = Authority::make("etcd-ca")?;
+                return unknown_authority.issue(&leaf);
+            }
+            Flaw::MissingSan => {
+                leaf.dns = vec!["nobody.invalid".to_owned()];
+                leaf.addresses = vec![Ipv4Addr::UNSPECIFIED.into()];
+            }
+        }
+        authority.issue(&leaf)
     }
 
-    fn paths(&self) -> [String; 2] {
-        ["crt", "key"].map(|end| format!("{}/{}.{end}", path::PKI, self.wanted.of.file()))
+    async fn restore(&self, original: &OriginalFiles) -> Result<(), NodeError> {
+        let node = &original.node;
+
+        // a reset may have removed the certificate
+        if node
+            .read_if_there(&self.certificate.cert_path())
+            .await?
+            .is_some()
+        {
+            self.write_files(node, &original.cert, &original.key)
+                .await?;
+        }
+
+        node.script(UNLOCK, &[&self.certificate.lock_path()], COMMAND_TIMEOUT)
+            .await?;
+        Ok(())
+    }
+
+    async fn write_files(&self, node: &Node, cert: &[u8], key: &[u8]) -> Result<(), NodeError> {
+        node.write(&self.certificate.key_path(), 0o600, key).await?;
+        node.write(&self.certificate.cert_path(), 0o644, cert).await
     }
 }
 
 #[async_trait]
-impl Guard for Replaced {
+impl Guard for ReplacedCertificates {
     async fn proof(&self) -> Option<String> {
-        let args = [self.since.as_str(), self.wanted.flaw.logged()];
-        any_proof(
-            self.control_planes
-                .iter()
-                .map(|node| run_proof(node, LOGGED, &args)),
-        )
-        .await
+        let since = self.injected_at.to_string();
+        let args = [since.as_str(), self.flaw.log_pattern()];
+        let searches = self
+            .control_planes
+            .iter()
+            .map(|node| run_proof(node, FIND_FLAW_IN_LOGS, &args));
+        join_proofs(searches).await
     }
 
-    async fn heal(&self) -> Result<(), String> {
-        let [cert, key] = self.paths();
-        all(self
-            .originals
-            .iter()
-            .map(async |(node, [original, original_key])| {
-                // a reset may have removed it
-                if node.read_if_there(&cert).await?.is_some() {
-                    node.write(&key, 0o600, original_key).await?;
-                    node.write(&cert, 0o644, original).await?;
-                }
-                node.script(UNLOCK, &[&self.lock()], COMMAND).await?;
-                Ok::<_, NodeError>(())
-            }))
-        .await
-        .map(drop)
+    async fn heal(&self) -> Result<(), NodeErrors> {
+        join_results(self.originals.iter().map(|original| self.restore(original))).await?;
+        Ok(())
+    }
+}
+
+/// Reads a file without which the fault does not apply.
+async fn read_required_file(node: &Node, path: &str) -> Result<Bytes, InjectError> {
+    match node.read_if_there(path).await? {
+        Some(contents) => Ok(contents),
+        None => Err(NotApplicable::MissingFile {
+            node: node.name.clone(),
+            path: path.to_owned(),
+        }
+        .into()),
     }
 }

@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use super::kill::kill_nodes;
-use crate::fault::{Component, FaultContext, Guard, Kind, Refused, Target};
+use crate::fault::{Component, FaultAction, FaultContext, Guard, InjectError, Target};
 use crate::workflow::Selector;
 
 /// Kills all nodes at the same time, like a power failure, and starts them when the fault ends.
@@ -25,7 +25,7 @@ use crate::workflow::Selector;
 pub struct CrashAll {}
 
 #[async_trait]
-impl Kind for CrashAll {
+impl FaultAction for CrashAll {
     fn describe(&self) -> String {
         "kill all nodes at the same time".into()
     }
@@ -34,7 +34,7 @@ impl Kind for CrashAll {
         vec![Target::component(Component::Node, &Selector::all())]
     }
 
-    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        kill_nodes(context.cluster.nodes.clone(), context).await
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        kill_nodes(context.shared.cluster.nodes.clone(), context).await
     }
 }

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::agent::Act;
-use crate::fault::{Kind, Place, calls};
+use crate::fault::{CallDisturbance, CheckContext, FaultAction, describe_calls};
 use crate::workflow::{Findings, Span};
 
 /// Delays etcd's answer to a call.
@@ -26,24 +26,27 @@ pub struct Delay {
     pub times: Option<NonZeroU32>,
 }
 
-impl Kind for Delay {
+impl FaultAction for Delay {
     fn describe(&self) -> String {
-        format!("delay the answer to {} by {}", calls(self.times()), self.by)
+        format!(
+            "delay the answer to {} by {}",
+            describe_calls(self.times()),
+            self.by
+        )
     }
 
-    fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
+    fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.by.0.is_zero() {
-            findings.wrong(&place.at.key("by"), "this delays nothing");
+            findings.wrong(&context.path.key("by"), "this delays nothing");
         }
     }
 
-    fn on_calls(&self) -> Option<(Act, u32)> {
-        Some((
-            Act::Delay {
-                by: u64::try_from(self.by.0.as_millis()).unwrap_or(u64::MAX),
-            },
-            self.times(),
-        ))
+    fn call_disturbance(&self) -> Option<CallDisturbance> {
+        let millis = u64::try_from(self.by.0.as_millis()).unwrap_or(u64::MAX);
+        Some(CallDisturbance {
+            action: Act::Delay { by: millis },
+            times: self.times(),
+        })
     }
 }
 

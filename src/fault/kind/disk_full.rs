@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::{FaultContext, Guard, Kind, Refused, Scripts, Target};
+use crate::fault::{FaultAction, FaultContext, Guard, InjectError, ScriptFailure, Scripts, Target};
 use crate::workflow::Selector;
 
 const SCRIPTS: Scripts = Scripts {
@@ -21,6 +21,7 @@ echo 'etcd logs that no space is left'"#,
     // etcd's open files are released when its process ends
     heal: r"grep -q '^joinder-full ' /proc/mounts || exit 0
 umount -l /var/lib/etcd 2>&1",
+    failure_means: ScriptFailure::NotApplicable,
 };
 
 /// Fills the disk for etcd's data, before etcd has started.
@@ -43,7 +44,7 @@ pub struct DiskFull {
 }
 
 #[async_trait]
-impl Kind for DiskFull {
+impl FaultAction for DiskFull {
     fn describe(&self) -> String {
         format!("fill the disk for etcd's data on {}", self.nodes)
     }
@@ -52,16 +53,11 @@ impl Kind for DiskFull {
         vec![Target::file("etcd data", &self.nodes)]
     }
 
-    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
         let now = Timestamp::now().to_string();
-        Ok(Box::new(
-            SCRIPTS
-                .inject_on(
-                    context.nodes(&self.nodes).await?,
-                    vec![now],
-                    Refused::NotApplicable,
-                )
-                .await?,
-        ))
+        let nodes = context.select_nodes(&self.nodes).await?;
+
+        let guard = SCRIPTS.inject_on(nodes, vec![now]).await?;
+        Ok(Box::new(guard))
     }
 }

@@ -4,7 +4,9 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::{FaultContext, Guard, Kind, Place, Refused, Target};
+use crate::fault::{
+    CheckContext, FaultAction, FaultContext, Guard, InjectError, NotApplicable, Target,
+};
 use crate::workflow::{Findings, Selector, Size};
 
 /// Is meant to slow down the disk for etcd's data. joinder cannot do that, so its verdict is always inconclusive.
@@ -27,7 +29,7 @@ pub struct DiskSlow {
 }
 
 #[async_trait]
-impl Kind for DiskSlow {
+impl FaultAction for DiskSlow {
     fn describe(&self) -> String {
         format!(
             "limit the disk for etcd's data on {} to {} per second",
@@ -39,19 +41,17 @@ impl Kind for DiskSlow {
         vec![Target::file("etcd data", &self.nodes)]
     }
 
-    fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
+    fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.rate == Size(0) {
             findings.wrong_with(
-                &place.at.key("rate"),
+                &context.path.key("rate"),
                 "nothing can be written at this rate",
                 "use `pause` to stop etcd",
             );
         }
     }
 
-    async fn inject(&self, _: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        Err(Refused::NotApplicable(
-            "joinder cannot slow down a disk, so the step ran without this fault".into(),
-        ))
+    async fn inject(&self, _: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        Err(NotApplicable::SlowDisk.into())
     }
 }

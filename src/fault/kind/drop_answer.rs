@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::agent::Act;
-use crate::fault::{Kind, calls};
+use crate::fault::{CallDisturbance, FaultAction, describe_calls};
 
 /// Drops etcd's answer to a call that etcd has executed.
 ///
@@ -25,12 +25,15 @@ pub struct DropAnswer {
     pub times: NonZeroU32,
 }
 
-impl Kind for DropAnswer {
+impl FaultAction for DropAnswer {
     fn describe(&self) -> String {
-        format!("drop the answer to {}", calls(self.times.get()))
+        format!("drop the answer to {}", describe_calls(self.times.get()))
     }
 
-    fn on_calls(&self) -> Option<(Act, u32)> {
-        Some((Act::DropAnswer, self.times.get()))
+    fn call_disturbance(&self) -> Option<CallDisturbance> {
+        Some(CallDisturbance {
+            action: Act::DropAnswer,
+            times: self.times.get(),
+        })
     }
 }

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::agent::{Act, Side};
-use crate::fault::Kind;
+use crate::fault::{CallDisturbance, FaultAction};
 
 /// Holds a call until the fault ends.
 ///
@@ -23,7 +23,7 @@ pub struct Hold {
     pub at: Side,
 }
 
-impl Kind for Hold {
+impl FaultAction for Hold {
     fn describe(&self) -> String {
         match self.at {
             Side::Request => "hold a call before etcd sees it".into(),
@@ -31,7 +31,10 @@ impl Kind for Hold {
         }
     }
 
-    fn on_calls(&self) -> Option<(Act, u32)> {
-        Some((Act::Hold { at: self.at }, 1))
+    fn call_disturbance(&self) -> Option<CallDisturbance> {
+        Some(CallDisturbance {
+            action: Act::Hold { at: self.at },
+            times: 1,
+        })
     }
 }

@@ -8,19 +8,30 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::node::Node;
+use crate::cluster::node::{Node, NodeError};
 use crate::engine::Fault;
+use crate::fault::context::node_names;
+use crate::fault::processes::ProcessList;
 use crate::fault::{
-    Component, Down, Effect, FaultContext, Guard, Kind, Processes, Refused, Target, all, ended,
+    Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage, Signal,
+    SignalledProcesses, Target, heal_after_failure, join_results,
 };
 use crate::workflow::Selector;
 
-const KILL: Effect = Effect {
-    signal: "KILL",
-    limit: Duration::from_secs(5),
-    shown: |ids, running| ended(ids, running).then(|| "has ended".into()),
-    undo: None,
+const KILL: Signal = Signal {
+    name: "KILL",
+    undone_by: None,
+    effect_timeout: Duration::from_secs(5),
+    describe_effect: describe_end,
 };
+
+fn describe_end(signalled_pids: &[String], running: &ProcessList) -> Option<String> {
+    if running.contains_any(signalled_pids) {
+        None
+    } else {
+        Some("has ended".into())
+    }
+}
 
 /// Kills a process, or whole nodes.
 ///
@@ -45,84 +56,92 @@ pub struct Kill {
 }
 
 #[async_trait]
-impl Kind for Kill {
+impl FaultAction for Kill {
     fn describe(&self) -> String {
-        format!("kill {}", self.what.on(&self.nodes))
+        format!("kill {}", self.what.describe_on(&self.nodes))
     }
 
     fn targets(&self) -> Vec<Target> {
         vec![Target::component(self.what, &self.nodes)]
     }
 
-    fn heals(&self) -> bool {
+    fn needs_healing(&self) -> bool {
         self.what == Component::Node
     }
 
-    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        let nodes = context.nodes(&self.nodes).await?;
-        match self.what {
-            Component::Node => kill_nodes(nodes, context).await,
-            process => Ok(Box::new(Processes::signal(process, KILL, &nodes).await?)),
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        let nodes = context.select_nodes(&self.nodes).await?;
+        if self.what == Component::Node {
+            return kill_nodes(nodes, context).await;
         }
-    }
-}
 
-struct KilledNodes {
-    nodes: Vec<Arc<Node>>,
-    /// Stops the restart.
-    hard: CancellationToken,
-    /// How each node ended, according to the engine.
-    how: Vec<String>,
+        let guard = SignalledProcesses::send(KILL, self.what, &nodes).await?;
+        Ok(Box::new(guard))
+    }
 }
 
 /// Kills nodes in parallel.
 pub(super) async fn kill_nodes(
     nodes: Vec<Arc<Node>>,
     context: &FaultContext,
-) -> Result<Box<dyn Guard>, Refused> {
-    context.takes_down(&nodes);
-    let mut killed = KilledNodes {
+) -> Result<Box<dyn Guard>, InjectError> {
+    context.shared.mark_stopped_by_fault(&nodes);
+    let mut guard = KilledNodes {
         nodes,
-        hard: context.hard.clone(),
-        how: Vec::new(),
+        hard_stop: context.shared.hard_stop.clone(),
+        exit_reports: Vec::new(),
     };
-    let ended = killed.nodes.iter().map(async |node| {
-        node.end(None, &killed.hard)
-            .await
-            .map(|how| format!("container {} {how}", node.name))
-    });
-    match all(ended).await {
-        Ok(how) => killed.how = how,
-        Err(why) => return Err(Refused::Failed(why).after_healing(&killed).await),
+
+    let kills = guard.nodes.iter().map(|node| guard.kill(node));
+    match join_results(kills).await {
+        Ok(exit_reports) => {
+            guard.exit_reports = exit_reports;
+            Ok(Box::new(guard))
+        }
+        Err(errors) => Err(heal_after_failure(&guard, errors.into()).await),
     }
-    Ok(Box::new(killed))
+}
+
+struct KilledNodes {
+    nodes: Vec<Arc<Node>>,
+    hard_stop: CancellationToken,
+    /// How each node ended, according to the engine.
+    exit_reports: Vec<String>,
+}
+
+impl KilledNodes {
+    /// Returns how the container ended.
+    async fn kill(&self, node: &Node) -> Result<String, NodeError> {
+        let exit = node.end(None, &self.hard_stop).await?;
+        Ok(format!("container {} {exit}", node.name))
+    }
+
+    async fn start_if_stopped(&self, node: &Node) -> Result<(), NodeError> {
+        match node.trouble().await {
+            Ok(Some(_stopped)) => node.begin(&self.hard_stop).await,
+            Ok(None) => Ok(()),
+            // the workflow has removed it
+            Err(error) if error.is(Fault::NotFound) => Ok(()),
+            Err(error) => Err(error.into()),
+        }
+    }
 }
 
 #[async_trait]
 impl Guard for KilledNodes {
-    fn down(&self) -> Down {
-        Down {
-            nodes: self.nodes.iter().map(|node| node.name.clone()).collect(),
-            lasts: true,
+    fn outage(&self) -> Outage {
+        Outage {
+            nodes: node_names(&self.nodes),
+            lasts_until_healed: true,
         }
     }
 
     async fn proof(&self) -> Option<String> {
-        Some(self.how.join(", "))
+        Some(self.exit_reports.join(", "))
     }
 
-    async fn heal(&self) -> Result<(), String> {
-        all(self
-            .nodes
-            .iter()
-            .map(async |node| match node.trouble().await {
-                Ok(Some(_)) => node.begin(&self.hard).await,
-                Ok(None) => Ok(()),
-                // the workflow has removed it
-                Err(e) if e.is(Fault::NotFound) => Ok(()),
-                Err(e) => Err(e.into()),
-            }))
-        .await
-        .map(drop)
+    async fn heal(&self) -> Result<(), NodeErrors> {
+        join_results(self.nodes.iter().map(|node| self.start_if_stopped(node))).await?;
+        Ok(())
     }
 }

@@ -4,7 +4,9 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::{FaultContext, Guard, Kind, Place, Refused, Scripts, Target};
+use crate::fault::{
+    CheckContext, FaultAction, FaultContext, Guard, InjectError, ScriptFailure, Scripts, Target,
+};
 use crate::sys::words;
 use crate::workflow::{Findings, Selector};
 
@@ -49,6 +51,7 @@ if [ -e "$kept.was" ]; then
   if cmp -s "$of" "$kept.now"; then mv "$kept.was" "$of"; fi
 fi
 rm -f "$kept".*"#,
+    failure_means: ScriptFailure::Failed,
 };
 
 /// Changes the manifest of a static pod until the fault ends.
@@ -93,7 +96,7 @@ words! {
 }
 
 #[async_trait]
-impl Kind for Manifest {
+impl FaultAction for Manifest {
     fn describe(&self) -> String {
         let change = match (&self.image, &self.flag) {
             (Some(image), _) => format!("image {image}"),
@@ -113,75 +116,87 @@ impl Kind for Manifest {
         )]
     }
 
-    /// Rejects values that the shell or `sed` would change.
-    fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
+    fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.image.is_some() == self.flag.is_some() {
-            findings.wrong(&place.at, "exactly one of `image` and `flag` is required");
-        }
-        let plain = |text: &str| {
-            text.starts_with(char::is_alphanumeric)
-                && text
-                    .chars()
-                    .all(|c| c.is_ascii_alphanumeric() || "-._/:@=,".contains(c))
-        };
-        if let Some(image) = self.image.as_ref().filter(|image| !plain(image)) {
             findings.wrong(
-                &place.at.key("image"),
+                &context.path,
+                "exactly one of `image` and `flag` is required",
+            );
+        }
+
+        if let Some(image) = &self.image
+            && !is_safe_text(image)
+        {
+            findings.wrong(
+                &context.path.key("image"),
                 format!("{image:?} is not the name of an image"),
             );
         }
-        if let Some(flag) = self.flag.as_ref().filter(|flag| {
-            !flag
-                .strip_prefix("--")
-                .is_some_and(|rest| plain(rest) && rest.contains('='))
-        }) {
+
+        if let Some(flag) = &self.flag
+            && !is_safe_flag(flag)
+        {
             findings.wrong_with(
-                &place.at.key("flag"),
+                &context.path.key("flag"),
                 format!("{flag:?} is not a flag"),
                 "write it as `--name=value`, without spaces and quotes",
             );
         }
     }
 
-    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        let part = |part: &Option<String>| part.clone().unwrap_or_default();
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        let nodes = context.select_nodes(&self.nodes).await?;
         let args = vec![
             self.of.as_str().to_owned(),
             context.name_in_nodes(),
-            part(&self.image),
-            part(&self.flag),
+            self.image.clone().unwrap_or_default(),
+            self.flag.clone().unwrap_or_default(),
         ];
-        Ok(Box::new(
-            SCRIPTS
-                .inject_on(context.nodes(&self.nodes).await?, args, Refused::Failed)
-                .await?,
-        ))
+
+        let guard = SCRIPTS.inject_on(nodes, args).await?;
+        Ok(Box::new(guard))
     }
+}
+
+/// Does the text pass through the shell and `sed` unchanged?
+fn is_safe_text(text: &str) -> bool {
+    text.starts_with(char::is_alphanumeric)
+        && text
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "-._/:@=,".contains(c))
+}
+
+/// Is it `--name=value`?
+fn is_safe_flag(text: &str) -> bool {
+    text.strip_prefix("--")
+        .is_some_and(|setting| is_safe_text(setting) && setting.contains('='))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::path::Path;
 
     use super::SCRIPTS;
-    use crate::fault::scripts::run_here;
+    use crate::fault::scripts::run_locally;
 
     const ETCD: &str = "spec:\n  containers:\n  - command:\n    - etcd\n    - --data-dir=/var/lib/etcd\n    - --name=cp1\n    image: etcd:1\n";
 
     /// Runs a script locally, with `dir` instead of /etc/kubernetes and without containers.
-    fn run(dir: &Path, script: &str, args: &[&str]) -> Option<i32> {
-        let here = script.replace("/etc/kubernetes", &dir.display().to_string());
-        run_here(&format!("crictl() {{ :; }}\n{here}"), args).0
+    fn exit_code(dir: &Path, script: &str, args: &[&str]) -> Option<i32> {
+        let local_script = script.replace("/etc/kubernetes", &dir.display().to_string());
+        run_locally(&format!("crictl() {{ :; }}\n{local_script}"), args).exit_code
     }
 
     #[test]
     fn a_flag_gets_its_value_or_comes_last_and_only_one_fault_at_a_time_changes_the_file() {
-        let dir = tempfile::tempdir().expect("a folder");
-        let file = dir.path().join("manifests/etcd.yaml");
-        std::fs::create_dir(dir.path().join("manifests")).expect("made");
-        std::fs::write(&file, ETCD).expect("written");
-        let text = || std::fs::read_to_string(&file).expect("read");
-        for (image, flag, wanted) in [
+        let temp_dir = tempfile::tempdir().expect("a folder");
+        let dir = temp_dir.path();
+        let manifest = dir.join("manifests/etcd.yaml");
+        fs::create_dir(dir.join("manifests")).expect("made");
+        fs::write(&manifest, ETCD).expect("written");
+
+        for (image, flag, expected) in [
             (
                 "",
                 "--data-dir=/elsewhere",
@@ -194,33 +209,27 @@ mod tests {
             ),
             ("none:2", "", ETCD.replace("etcd:1", "none:2")),
         ] {
+            let first_fault = exit_code(dir, SCRIPTS.inject, &["etcd", "a", image, flag]);
+            assert_eq!(first_fault, Some(0), "{image}{flag}");
+            assert_eq!(fs::read_to_string(&manifest).unwrap(), expected);
+
+            let second_fault = exit_code(dir, SCRIPTS.inject, &["etcd", "b", "", "--other=1"]);
+            assert_eq!(second_fault, Some(5), "another one has it");
+            assert_eq!(exit_code(dir, SCRIPTS.heal, &["etcd", "b"]), Some(0));
             assert_eq!(
-                run(dir.path(), SCRIPTS.inject, &["etcd", "a", image, flag]),
-                Some(0),
-                "{image}{flag}"
-            );
-            assert_eq!(text(), wanted);
-            assert_eq!(
-                run(dir.path(), SCRIPTS.inject, &["etcd", "b", "", "--other=1"]),
-                Some(5),
-                "another one has it"
-            );
-            assert_eq!(run(dir.path(), SCRIPTS.heal, &["etcd", "b"]), Some(0));
-            assert_eq!(
-                text(),
-                wanted,
+                fs::read_to_string(&manifest).unwrap(),
+                expected,
                 "a fault that has changed nothing undoes nothing"
             );
-            assert_eq!(run(dir.path(), SCRIPTS.heal, &["etcd", "a"]), Some(0));
-            assert_eq!(text(), ETCD);
+
+            assert_eq!(exit_code(dir, SCRIPTS.heal, &["etcd", "a"]), Some(0));
+            assert_eq!(fs::read_to_string(&manifest).unwrap(), ETCD);
         }
+
+        let existing_flag = exit_code(dir, SCRIPTS.inject, &["etcd", "a", "", "--name=cp1"]);
+        assert_eq!(existing_flag, Some(4), "it has it already");
         assert_eq!(
-            run(dir.path(), SCRIPTS.inject, &["etcd", "a", "", "--name=cp1"]),
-            Some(4),
-            "it has it already"
-        );
-        assert_eq!(
-            std::fs::read_dir(dir.path()).expect("read").count(),
+            fs::read_dir(dir).expect("read").count(),
             1,
             "nothing but the manifests is left"
         );

@@ -4,7 +4,11 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use crate::fault::{Down, FaultContext, Guard, Kind, Place, Refused, Scripts, Target};
+use crate::fault::context::node_names;
+use crate::fault::{
+    CheckContext, FaultAction, FaultContext, Guard, InjectError, Outage, ScriptFailure, Scripts,
+    Target,
+};
 use crate::workflow::{Findings, Selector};
 
 /// `$1`: the table; `$2`: its rules.
@@ -15,6 +19,7 @@ printf 'table ip %s {\n%s}\n' "$1" "$2" | nft -f - 2>&1"#,
 awk '{ for (i = 1; i < NF; i++) if ($i == "packets") n += $(i + 1) } END { if (n) print n " packets dropped" }'"#,
     // a restarted node has no table any more
     heal: r#"! command -v nft >/dev/null || printf 'add table ip %s\ndelete table ip %s\n' "$1" "$1" | nft -f - 2>&1"#,
+    failure_means: ScriptFailure::NotApplicable,
 };
 
 /// Disconnects nodes from others: packets between them are dropped.
@@ -43,14 +48,10 @@ pub struct Partition {
 }
 
 #[async_trait]
-impl Kind for Partition {
+impl FaultAction for Partition {
     fn describe(&self) -> String {
-        format!(
-            "drop packets from {} to {}{}",
-            self.from,
-            self.to,
-            if self.one_way { "" } else { " and back" }
-        )
+        let and_back = if self.one_way { "" } else { " and back" };
+        format!("drop packets from {} to {}{and_back}", self.from, self.to)
     }
 
     fn targets(&self) -> Vec<Target> {
@@ -60,93 +61,82 @@ impl Kind for Partition {
         ]
     }
 
-    fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
-        let (from, to) = (
-            place.nodes.selected(&self.from),
-            place.nodes.selected(&self.to),
-        );
+    fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
+        let from = context.topology.selected(&self.from);
+        let to = context.topology.selected(&self.to);
         if from == to && from.nodes.len() == 1 && !from.unknown {
-            findings.wrong(
-                &place.at,
-                "`from` and `to` select the same node, so nothing would be disconnected",
-            );
+            findings.wrong(&context.path, InjectError::PartitionOfOneNode.to_string());
         }
     }
 
-    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        let (mut from, to) = (
-            context.nodes(&self.from).await?,
-            context.nodes(&self.to).await?,
-        );
-        let smaller = if from.len() <= to.len() { &from } else { &to };
-        let cut_off = smaller.iter().map(|node| node.name.clone()).collect();
-        from.retain(|node| to.iter().any(|other| other.name != node.name));
-        if from.is_empty() {
-            return Err(Refused::Failed(
-                "`from` and `to` select the same node, so nothing would be disconnected".into(),
-            ));
-        }
-        let addresses = to
-            .iter()
-            .map(|node| node.address.to_string())
-            .collect::<Vec<_>>()
-            .join(", ");
-        let args = vec![context.name_in_nodes(), rules(&addresses, self.one_way)];
-        let mut injected = SCRIPTS
-            .inject_on(from, args, Refused::NotApplicable)
-            .await?;
-        injected.down = Down {
-            nodes: cut_off,
-            lasts: true,
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        let mut from = context.select_nodes(&self.from).await?;
+        let to = context.select_nodes(&self.to).await?;
+
+        let smaller_side = if from.len() <= to.len() { &from } else { &to };
+        let outage = Outage {
+            nodes: node_names(smaller_side),
+            lasts_until_healed: true,
         };
-        Ok(Box::new(injected))
+
+        // a node is never cut off from itself
+        from.retain(|node| to.iter().any(|peer| peer.name != node.name));
+        if from.is_empty() {
+            return Err(InjectError::PartitionOfOneNode);
+        }
+
+        let addresses: Vec<String> = to.iter().map(|node| node.address.to_string()).collect();
+        let rules = nft_rules(&addresses.join(", "), self.one_way);
+        let guard = SCRIPTS
+            .inject_on(from, vec![context.name_in_nodes(), rules])
+            .await?;
+        Ok(Box::new(guard.with_outage(outage)))
     }
 }
 
-/// Chains with the highest priority. `forward` handles packets of pods; packets from a node to its own address use `lo`.
-fn rules(addresses: &str, one_way: bool) -> String {
-    let chain = |hook: &str, interface: &str, side: &str| {
-        format!(
-            "chain {hook} {{\n type filter hook {hook} priority -300\n {interface} != \"lo\" ip {side} {{ {addresses} }} counter drop\n}}\n"
-        )
-    };
-    let back = if one_way {
-        String::new()
-    } else {
-        chain("input", "iifname", "saddr")
-    };
-    chain("output", "oifname", "daddr") + &chain("forward", "oifname", "daddr") + &back
+/// The rules that drop packets to these addresses, and unless `one_way` also those from them.
+fn nft_rules(addresses: &str, one_way: bool) -> String {
+    let mut rules = dropping_chain("output", "oifname", "daddr", addresses);
+    // packets of pods
+    rules += &dropping_chain("forward", "oifname", "daddr", addresses);
+    if !one_way {
+        rules += &dropping_chain("input", "iifname", "saddr", addresses);
+    }
+    rules
+}
+
+/// A chain with the highest priority. It spares `lo`, which carries the packets from a node to its own address.
+fn dropping_chain(hook: &str, interface_key: &str, address_key: &str, addresses: &str) -> String {
+    format!(
+        "chain {hook} {{\n type filter hook {hook} priority -300\n {interface_key} != \"lo\" ip {address_key} {{ {addresses} }} counter drop\n}}\n"
+    )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fault::scripts::run_here;
+    use crate::fault::scripts::run_locally;
 
     #[test]
     fn one_way_accepts_the_packets_of_the_others() {
-        let both = rules("10.0.0.2, 10.0.0.3", false);
-        assert!(both.contains("hook output priority -300\n oifname != \"lo\" ip daddr { 10.0.0.2, 10.0.0.3 } counter drop"), "{both}");
+        let two_way = nft_rules("10.0.0.2, 10.0.0.3", false);
+        assert!(two_way.contains("hook output priority -300\n oifname != \"lo\" ip daddr { 10.0.0.2, 10.0.0.3 } counter drop"), "{two_way}");
         assert!(
-            both.contains("hook input priority -300\n iifname != \"lo\" ip saddr"),
-            "{both}"
+            two_way.contains("hook input priority -300\n iifname != \"lo\" ip saddr"),
+            "{two_way}"
         );
-        assert!(!rules("10.0.0.2", true).contains("hook input"));
+        assert!(!nft_rules("10.0.0.2", true).contains("hook input"));
+    }
+
+    fn proof_with_table(table: &str) -> String {
+        let script = format!("nft() {{ echo '{table}'; }}\n{}", SCRIPTS.prove);
+        run_locally(&script, &["t"]).stdout
     }
 
     #[test]
     fn the_proof_is_the_sum_of_all_counters() {
-        let nft = |table: &str| {
-            run_here(
-                &format!("nft() {{ echo '{table}'; }}\n{}", SCRIPTS.prove),
-                &["t"],
-            )
-            .1
-        };
         let counted = "table ip t {\n chain out {\n ip daddr 10.0.0.3 counter packets 12 bytes 720 drop\n }\n chain in {\n counter packets 3 bytes 9\n }\n}";
-        assert_eq!(
-            [nft(counted), nft("table ip t {\n}")],
-            ["15 packets dropped\n", ""]
-        );
+        assert_eq!(proof_with_table(counted), "15 packets dropped\n");
+        assert_eq!(proof_with_table("table ip t {\n}"), "");
     }
 }

@@ -4,26 +4,33 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::cluster::node::Node;
+use crate::fault::context::node_names;
+use crate::fault::processes::ProcessList;
 use crate::fault::{
-    Component, Down, Effect, FaultContext, Guard, Kind, Place, Processes, Refused, Target, Until,
-    all,
+    CheckContext, Component, FaultAction, FaultContext, Guard, InjectError, NodeErrors, Outage,
+    Signal, SignalledProcesses, Target, Until, heal_after_failure, join_results,
 };
 use crate::workflow::{Findings, Selector};
 
-const PAUSE: Effect = Effect {
-    signal: "STOP",
-    limit: Duration::from_secs(5),
-    shown: |ids, running| {
-        ids.iter()
-            .all(|id| running.get(id).is_some_and(|state| state == "T"))
-            .then(|| "is paused".into())
-    },
-    undo: Some("CONT"),
+const PAUSE: Signal = Signal {
+    name: "STOP",
+    undone_by: Some("CONT"),
+    effect_timeout: Duration::from_secs(5),
+    describe_effect: describe_pause,
 };
+
+fn describe_pause(signalled_pids: &[String], running: &ProcessList) -> Option<String> {
+    if signalled_pids.iter().all(|pid| running.is_paused(pid)) {
+        Some("is paused".into())
+    } else {
+        None
+    }
+}
 
 /// Pauses a process, or whole nodes, until the fault ends.
 ///
@@ -47,35 +54,33 @@ pub struct Pause {
     pub nodes: Selector,
 }
 
+impl Pause {
+    fn pauses_kubeadm(&self, context: &CheckContext<'_>) -> bool {
+        match (self.what, &context.points.kubeadm_on) {
+            (Component::Kubeadm, _) => true,
+            (Component::Node, Some(kubeadm_on)) => {
+                let paused = context.topology.selected(&self.nodes);
+                !paused.nodes.is_disjoint(kubeadm_on)
+            }
+            _ => false,
+        }
+    }
+}
+
 #[async_trait]
-impl Kind for Pause {
+impl FaultAction for Pause {
     fn describe(&self) -> String {
-        format!("pause {}", self.what.on(&self.nodes))
+        format!("pause {}", self.what.describe_on(&self.nodes))
     }
 
     fn targets(&self) -> Vec<Target> {
-        vec![Target::component(self.what, &self.nodes).lasting()]
+        vec![Target::component(self.what, &self.nodes).until_healed()]
     }
 
-    fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
-        let pauses_kubeadm = match self.what {
-            Component::Kubeadm => true,
-            Component::Node => {
-                let nodes = place.nodes.selected(&self.nodes).nodes;
-                place
-                    .points
-                    .kubeadm_on
-                    .as_ref()
-                    .is_some_and(|kubeadm_on| !kubeadm_on.is_disjoint(&nodes))
-            }
-            _ => false,
-        };
-        if pauses_kubeadm && !matches!(place.fault.until, Until::After(_)) {
-            findings.wrong_with(
-                &place.at,
-                "the step would never end: it waits for kubeadm, which is paused until the fault ends",
-                "add a time, such as `until: 5s`",
-            );
+    fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
+        let ends_by_itself = matches!(context.fault.until, Until::After(_));
+        if self.pauses_kubeadm(context) && !ends_by_itself {
+            findings.wrong_with(&context.path, "the step would never end: it waits for kubeadm, which is paused until the fault ends", "add a time, such as `until: 5s`");
         }
     }
 
@@ -83,39 +88,53 @@ impl Kind for Pause {
         self.what == Component::Node
     }
 
-    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        let nodes = context.nodes(&self.nodes).await?;
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        let nodes = context.select_nodes(&self.nodes).await?;
         if self.what != Component::Node {
-            return Ok(Box::new(Processes::signal(self.what, PAUSE, &nodes).await?));
+            let guard = SignalledProcesses::send(PAUSE, self.what, &nodes).await?;
+            return Ok(Box::new(guard));
         }
-        let paused = PausedNodes(nodes);
-        match all(paused.0.iter().map(|node| node.pause())).await {
-            Ok(_) => Ok(Box::new(paused)),
-            Err(why) => Err(Refused::Failed(why).after_healing(&paused).await),
+
+        let guard = PausedNodes { nodes };
+        match join_results(guard.nodes.iter().map(|node| node.pause())).await {
+            Ok(_) => Ok(Box::new(guard)),
+            Err(errors) => Err(heal_after_failure(&guard, errors.into()).await),
         }
     }
 }
 
-struct PausedNodes(Vec<Arc<Node>>);
+struct PausedNodes {
+    nodes: Vec<Arc<Node>>,
+}
 
 #[async_trait]
 impl Guard for PausedNodes {
-    fn down(&self) -> Down {
-        Down {
-            nodes: self.0.iter().map(|node| node.name.clone()).collect(),
-            lasts: true,
+    fn outage(&self) -> Outage {
+        Outage {
+            nodes: node_names(&self.nodes),
+            lasts_until_healed: true,
         }
     }
 
     async fn proof(&self) -> Option<String> {
-        let states = all(self.0.iter().map(async |node| match node.trouble().await {
-            Ok(Some(how)) if how.contains("paused") => Ok(format!("container {} {how}", node.name)),
-            _ => Err("it runs"),
-        }));
-        Some(states.await.ok()?.join(", "))
+        let proofs = join_all(self.nodes.iter().map(|node| prove_paused(node))).await;
+        let proofs_of_all_nodes: Vec<String> = proofs.into_iter().collect::<Option<_>>()?;
+        Some(proofs_of_all_nodes.join(", "))
     }
 
-    async fn heal(&self) -> Result<(), String> {
-        all(self.0.iter().map(|node| node.resume())).await.map(drop)
+    async fn heal(&self) -> Result<(), NodeErrors> {
+        join_results(self.nodes.iter().map(|node| node.resume())).await?;
+        Ok(())
+    }
+}
+
+/// `None` unless the engine reports the container as paused.
+async fn prove_paused(node: &Node) -> Option<String> {
+    match node.trouble().await {
+        // "paused" is the engine's own word for the state
+        Ok(Some(state)) if state.contains("paused") => {
+            Some(format!("container {} {state}", node.name))
+        }
+        _ => None,
     }
 }

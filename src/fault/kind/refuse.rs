@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use crate::agent::Act;
-use crate::fault::{Kind, calls};
+use crate::fault::{CallDisturbance, FaultAction, describe_calls};
 
 /// Refuses a call before etcd sees it.
 ///
@@ -25,12 +25,15 @@ pub struct Refuse {
     pub times: NonZeroU32,
 }
 
-impl Kind for Refuse {
+impl FaultAction for Refuse {
     fn describe(&self) -> String {
-        format!("refuse {}", calls(self.times.get()))
+        format!("refuse {}", describe_calls(self.times.get()))
     }
 
-    fn on_calls(&self) -> Option<(Act, u32)> {
-        Some((Act::Refuse, self.times.get()))
+    fn call_disturbance(&self) -> Option<CallDisturbance> {
+        Some(CallDisturbance {
+            action: Act::Refuse,
+            times: self.times.get(),
+        })
     }
 }

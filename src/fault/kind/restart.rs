@@ -6,23 +6,33 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
+use crate::cluster::node::{Node, NodeError};
+use crate::fault::context::node_names;
+use crate::fault::processes::ProcessList;
 use crate::fault::{
-    Component, Down, Effect, FaultContext, Guard, Kind, Place, Processes, Refused, Target, all,
-    ended,
+    CheckContext, Component, FaultAction, FaultContext, Guard, InjectError, Outage, Signal,
+    SignalledProcesses, Target, join_results,
 };
 use crate::workflow::{Findings, Selector};
 
-const RESTART: Effect = Effect {
-    signal: "TERM",
+const TERMINATE: Signal = Signal {
+    name: "TERM",
+    undone_by: None,
     // the kubelet restarts containers with an increasing delay
-    limit: Duration::from_mins(1),
-    shown: |ids, running| {
-        let next: Vec<&str> = running.keys().map(String::as_str).collect();
-        (ended(ids, running) && !next.is_empty())
-            .then(|| format!("was replaced by process {}", next.join(" and ")))
-    },
-    undo: None,
+    effect_timeout: Duration::from_mins(1),
+    describe_effect: describe_replacement,
 };
+
+fn describe_replacement(signalled_pids: &[String], running: &ProcessList) -> Option<String> {
+    let running_pids = running.pids();
+    if running.contains_any(signalled_pids) || running_pids.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "was replaced by process {}",
+        running_pids.join(" and ")
+    ))
+}
 
 /// Restarts a process, or whole nodes.
 ///
@@ -47,66 +57,66 @@ pub struct Restart {
 }
 
 #[async_trait]
-impl Kind for Restart {
+impl FaultAction for Restart {
     fn describe(&self) -> String {
-        format!("restart {}", self.what.on(&self.nodes))
+        format!("restart {}", self.what.describe_on(&self.nodes))
     }
 
     fn targets(&self) -> Vec<Target> {
         vec![Target::component(self.what, &self.nodes)]
     }
 
-    fn check(&self, place: &Place<'_>, findings: &mut Findings<'_>) {
+    fn check(&self, context: &CheckContext<'_>, findings: &mut Findings<'_>) {
         if self.what == Component::Kubeadm {
             findings.wrong_with(
-                &place.at.key("what"),
+                &context.path.key("what"),
                 "kubeadm cannot be restarted: nothing starts it again",
                 "use `kill`, and join again in a later task",
             );
         }
     }
 
-    fn heals(&self) -> bool {
+    fn needs_healing(&self) -> bool {
         false
     }
 
-    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, Refused> {
-        let nodes = context.nodes(&self.nodes).await?;
+    async fn inject(&self, context: &FaultContext) -> Result<Box<dyn Guard>, InjectError> {
+        let nodes = context.select_nodes(&self.nodes).await?;
         if self.what != Component::Node {
-            return Ok(Box::new(
-                Processes::signal(self.what, RESTART, &nodes).await?,
-            ));
+            let guard = SignalledProcesses::send(TERMINATE, self.what, &nodes).await?;
+            return Ok(Box::new(guard));
         }
-        context.takes_down(&nodes);
-        let restarted = nodes.iter().map(async |node| {
-            node.restart(None, &context.hard)
-                .await
-                .map(|how| format!("container {} {how} and runs again", node.name))
-        });
-        let how = all(restarted).await.map_err(Refused::Failed)?;
+
+        context.shared.mark_stopped_by_fault(&nodes);
+        let reports = join_results(nodes.iter().map(|node| restart_node(node, context))).await?;
         Ok(Box::new(RestartedNodes {
-            names: nodes.iter().map(|node| node.name.clone()).collect(),
-            how,
+            names: node_names(&nodes),
+            reports,
         }))
     }
 }
 
+/// Kills and starts a node, and returns a report of that.
+async fn restart_node(node: &Node, context: &FaultContext) -> Result<String, NodeError> {
+    let exit = node.restart(None, &context.shared.hard_stop).await?;
+    Ok(format!("container {} {exit} and runs again", node.name))
+}
+
 struct RestartedNodes {
     names: Vec<String>,
-    /// The result for each node.
-    how: Vec<String>,
+    reports: Vec<String>,
 }
 
 #[async_trait]
 impl Guard for RestartedNodes {
-    fn down(&self) -> Down {
-        Down {
+    fn outage(&self) -> Outage {
+        Outage {
             nodes: self.names.clone(),
-            lasts: false,
+            lasts_until_healed: false,
         }
     }
 
     async fn proof(&self) -> Option<String> {
-        Some(self.how.join(", "))
+        Some(self.reports.join(", "))
     }
 }

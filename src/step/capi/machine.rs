@@ -8,30 +8,36 @@ use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 
 use crate::cluster::Cluster;
-use crate::cluster::node::{Node, NodeError};
+use crate::cluster::node::Node;
 use crate::event::Work;
 use crate::kubeadm::Kubeadm;
 use crate::step::{Result, StepError};
 use crate::sys::clock::Stamp;
 use crate::sys::wait::{FOREVER, Patience};
 
-/// Time limit of a command that is not kubeadm.
-const COMMAND: Duration = Duration::from_mins(2);
+/// For a command that is not kubeadm.
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
+const API_SERVER_POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The templates that cloud-init would replace with the machine's name.
+const NAME_TEMPLATES: [&str; 2] = [
+    "{{ ds.meta_data.local_hostname }}",
+    "{{ ds.meta_data.instance_id }}",
+];
 /// Writes a file: path, mode, and contents in base64.
-const WRITE: &str =
+const WRITE_FILE: &str =
     r#"mkdir -p "$(dirname "$1")" && printf %s "$3" | base64 -d >"$1" && chmod "$2" "$1""#;
 
 /// The parts of a cloud-config that Cluster API writes.
 #[derive(Debug, Deserialize)]
 struct CloudConfig {
     #[serde(default)]
-    write_files: Vec<File>,
+    write_files: Vec<CloudConfigFile>,
     #[serde(default)]
     runcmd: Vec<String>,
 }
 
 #[derive(Debug, Deserialize)]
-struct File {
+struct CloudConfigFile {
     path: String,
     #[serde(default)]
     permissions: Option<String>,
@@ -47,65 +53,90 @@ pub(super) async fn bootstrap(
     kubeadm: Kubeadm,
     data: &str,
 ) -> Result<()> {
-    let name = [
-        "{{ ds.meta_data.local_hostname }}",
-        "{{ ds.meta_data.instance_id }}",
-    ];
-    let data = name.iter().fold(data.to_owned(), |data, template| {
-        data.replace(template, &node.name)
-    });
-    let config: CloudConfig = serde_saphyr::from_str(&data)
-        .map_err(|e| StepError::Failed(format!("invalid cloud-config: {e}")))?;
+    let config = parse_cloud_config(data, &node.name)?;
     for file in &config.write_files {
-        if let Some(encoding) = &file.encoding {
-            return Err(StepError::Failed(format!(
-                "{}: the encoding {encoding:?} is not supported",
-                file.path
-            )));
-        }
-        let mode = file.permissions.as_deref().unwrap_or("0644");
-        node.script(
-            WRITE,
-            &[&file.path, mode, &STANDARD.encode(&file.content)],
-            COMMAND,
-        )
-        .await
-        .map_err(NodeError::from)?;
+        write_file(node, file).await?;
     }
-    let part = kubeadm.stop.part();
-    let run = async {
-        run(node, &kubeadm, &config.runcmd)
-            .await
-            .inspect_err(|_| part.soft.cancel())
+
+    // If a command fails, the API server is not waited for.
+    let admission_stop = kubeadm.stop.part();
+    let commands = async {
+        let result = run_commands(node, &kubeadm, &config.runcmd).await;
+        result.inspect_err(|_| admission_stop.soft.cancel())
     };
     let patience = Patience {
         limit: FOREVER,
-        every: Duration::from_millis(200),
-        stop: part.soft.clone(),
+        every: API_SERVER_POLL_INTERVAL,
+        stop: admission_stop.soft.clone(),
     };
-    let (ran, admitted) = tokio::join!(run, cluster.admit(node, &patience));
-    ran?;
-    Ok(admitted?)
+
+    let (commands_result, admission_result) =
+        tokio::join!(commands, cluster.admit(node, &patience));
+    commands_result?;
+    Ok(admission_result?)
 }
 
-async fn run(node: &Node, kubeadm: &Kubeadm, commands: &[String]) -> Result<()> {
+fn parse_cloud_config(data: &str, node_name: &str) -> Result<CloudConfig> {
+    let mut text = data.to_owned();
+    for template in NAME_TEMPLATES {
+        text = text.replace(template, node_name);
+    }
+
+    serde_saphyr::from_str(&text).map_err(|error| StepError::failed("invalid cloud-config", error))
+}
+
+async fn write_file(node: &Node, file: &CloudConfigFile) -> Result<()> {
+    if let Some(encoding) = &file.encoding {
+        return Err(StepError::Failed(format!(
+            "{}: the encoding {encoding:?} is not supported",
+            file.path
+        )));
+    }
+
+    let mode = file.permissions.as_deref().unwrap_or("0644");
+    let contents = STANDARD.encode(&file.content);
+    node.script(WRITE_FILE, &[&file.path, mode, &contents], COMMAND_TIMEOUT)
+        .await?;
+    Ok(())
+}
+
+/// `kubeadm init` and `kubeadm join` are run as in other steps, so that their output becomes events. The rest goes to a shell.
+async fn run_commands(node: &Node, kubeadm: &Kubeadm, commands: &[String]) -> Result<()> {
     for command in commands {
-        let mut rest = command.as_str();
-        for (verb, work) in [("init", Work::Init), ("join", Work::Join)] {
-            let Some(args) = command.strip_prefix(&format!("kubeadm {verb} ")) else {
-                continue;
-            };
-            let (args, after) = args.split_once("&&").unwrap_or((args, "true"));
-            let began = Stamp::now();
-            kubeadm
-                .plain(node, verb, &args.split_whitespace().collect::<Vec<_>>())
-                .await?;
-            kubeadm.events.worked(work, &node.name, began);
-            rest = after;
-        }
-        node.script(rest, &[], COMMAND)
-            .await
-            .map_err(NodeError::from)?;
+        let Some(call) = KubeadmCall::parse(command) else {
+            node.script(command, &[], COMMAND_TIMEOUT).await?;
+            continue;
+        };
+
+        let began = Stamp::now();
+        kubeadm.plain(node, call.subcommand, &call.args).await?;
+        kubeadm.events.worked(call.work, &node.name, began);
+        node.script(call.on_success, &[], COMMAND_TIMEOUT).await?;
     }
     Ok(())
+}
+
+/// A line of the form `kubeadm SUBCOMMAND ARGS && ON_SUCCESS`.
+struct KubeadmCall<'a> {
+    subcommand: &'static str,
+    work: Work,
+    args: Vec<&'a str>,
+    on_success: &'a str,
+}
+
+impl<'a> KubeadmCall<'a> {
+    fn parse(command: &'a str) -> Option<Self> {
+        for (subcommand, work) in [("init", Work::Init), ("join", Work::Join)] {
+            if let Some(rest) = command.strip_prefix(&format!("kubeadm {subcommand} ")) {
+                let (args, on_success) = rest.split_once("&&").unwrap_or((rest, "true"));
+                return Some(Self {
+                    subcommand,
+                    work,
+                    args: args.split_whitespace().collect(),
+                    on_success,
+                });
+            }
+        }
+        None
+    }
 }

@@ -1,96 +1,172 @@
 //! The management cluster: one node in the cluster's network, with an API server and Cluster API's managers.
 
+use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use base64::{DecodeError, Engine};
 use serde_json::{Value, json};
+use thiserror::Error;
 
-use super::objects::{CONTROL_PLANE, CORE, more_machines};
+use super::objects::{CONTROL_PLANE_API, CORE_API, INFRASTRUCTURE_API, copy_machine};
 use crate::cluster::node::{Node, NodeError, Overrides, path};
-use crate::cluster::{Cluster, Creation, Settings};
+use crate::cluster::{Cluster, Creation, Images, Settings};
 use crate::image::{CLUSTER_API_HOME, CLUSTER_API_MANAGERS};
+use crate::kubeadm::Kubeadm;
 use crate::kubeadm::config::{self, Shared};
 use crate::kubeadm::overrides::KubeadmOverrides;
 use crate::kubeadm::version_rules::Policy;
-use crate::kubeadm::{Kubeadm, KubeadmError};
 use crate::state::Bus;
+use crate::step::kubeadm_context::config_error;
 use crate::step::{Result, StepError, World};
 use crate::sys::clock::{Stamp, human};
 use crate::sys::file::write_atomic;
 use crate::sys::stop::Stop;
 use crate::sys::wait::patience;
 
-/// Time limit of one call.
-const CALL: Duration = Duration::from_secs(30);
-/// Time limit until the managers are ready.
-const START: Duration = Duration::from_mins(3);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
+const MANAGERS_READY_TIMEOUT: Duration = Duration::from_mins(3);
 /// The role in the container's label, and the end of its name.
 const ROLE: &str = "management";
 
-/// A running management cluster.
-pub(super) struct Management(Arc<Cluster>);
+/// `$1`: the objects; `$2`: the kubeconfig.
+const APPLY: &str =
+    r#"printf %s "$1" | kubectl --kubeconfig "$2" apply --server-side --force-conflicts -f -"#;
+/// `$1`: the managers' folder; their names follow.
+const CHECK_MANAGERS: &str = r#"cd "$1" && shift && for manager; do
+            systemctl --quiet is-active "$manager" || { echo "Cluster API's manager $manager has ended:"; tail -n 5 "log/$manager.log"; exit 1; }
+        done"#;
 
-impl Management {
-    /// The run's management cluster, which the first call creates.
-    pub(super) async fn of(world: &mut World, version: &str, stop: &Stop) -> Result<Self> {
-        if let Some(existing) = &world.management {
-            return Ok(Self(existing.clone()));
+/// The kinds of objects that joinder reads.
+#[derive(Clone, Copy)]
+pub(super) enum ObjectKind {
+    Cluster,
+    KubeadmControlPlane,
+    Machine,
+    MachineHealthCheck,
+    JoinderMachine,
+}
+
+impl ObjectKind {
+    fn api_path(self) -> String {
+        match self {
+            Self::Cluster => format!("/apis/{CORE_API}/clusters"),
+            Self::KubeadmControlPlane => format!("/apis/{CONTROL_PLANE_API}/kubeadmcontrolplanes"),
+            Self::Machine => format!("/apis/{CORE_API}/machines"),
+            Self::MachineHealthCheck => format!("/apis/{CORE_API}/machinehealthchecks"),
+            Self::JoinderMachine => format!("/apis/{INFRASTRUCTURE_API}/joindermachines"),
         }
+    }
+}
+
+#[derive(Debug, Error)]
+pub(super) enum ListError {
+    #[error("{reason}")]
+    NoAnswer { reason: String },
+    #[error(transparent)]
+    InvalidJson(#[from] serde_json::Error),
+}
+
+impl From<ListError> for StepError {
+    fn from(error: ListError) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+#[derive(Debug, Error)]
+enum SaveLogError {
+    #[error(transparent)]
+    Read(#[from] NodeError),
+    #[error(transparent)]
+    Write(#[from] io::Error),
+}
+
+pub(super) struct ManagementCluster {
+    cluster: Arc<Cluster>,
+}
+
+impl ManagementCluster {
+    /// A run has only one, which the first call creates.
+    pub(super) async fn get_or_create(
+        context: &mut World,
+        version: &str,
+        stop: &Stop,
+    ) -> Result<Self> {
+        if let Some(cluster) = &context.management {
+            return Ok(Self {
+                cluster: cluster.clone(),
+            });
+        }
+
         let began = Stamp::now();
-        let images = world
-            .images
-            .management
-            .clone()
-            .ok_or_else(|| StepError::Failed("there is no image with Cluster API".into()))?;
-        let file = world
+        let Some(images) = &context.images.management else {
+            return Err(StepError::Failed(
+                "there is no image with Cluster API".into(),
+            ));
+        };
+        let kubeconfig = context
             .kubeconfig
             .as_ref()
             .map(|file| file.with_file_name("management.kubeconfig"));
-        // not a part of the cluster that is tested, so nothing is reported about it
-        let events = Bus::new();
-        let cluster = {
-            let usual = world.creation(&world.topology, stop);
-            let creation = Creation {
-                images: &images,
-                overrides: &Overrides::default(),
-                kubeconfig: file.as_deref(),
-                events: &events,
-                ..usual
-            };
-            Arc::new(world.cluster()?.neighbour(&creation, ROLE).await?)
-        };
-        let this = Self(cluster.clone());
-        this.init(events, stop).await?;
-        this.node()
-            .run_quietly(&["bash", &format!("{CLUSTER_API_HOME}/start")], START)
-            .await
-            .map_err(NodeError::from)?;
-        let took = human(Stamp::now().since(began));
-        world.events.note(format!(
-            "Cluster API {version} is ready after {took}, in {}",
-            this.node().name
+        let management = Self::create(context, images, kubeconfig.as_deref(), stop).await?;
+
+        let elapsed = human(Stamp::now().since(began));
+        context.events.note(format!(
+            "Cluster API {version} is ready after {elapsed}, in {}",
+            management.node().name
         ));
-        if let Some(file) = &file {
-            cluster.keep_kubeconfig(&world.run, file).await?;
-            world.events.note(format!(
+        if let Some(file) = &kubeconfig {
+            management
+                .cluster
+                .keep_kubeconfig(&context.run, file)
+                .await?;
+            context.events.note(format!(
                 "its objects: kubectl --kubeconfig {} get cluster-api",
                 file.display()
             ));
         }
-        world.management = Some(cluster);
-        Ok(this)
+
+        context.management = Some(management.cluster.clone());
+        Ok(management)
     }
 
-    /// `kubeadm init`, without add-ons.
-    async fn init(&self, events: Bus, stop: &Stop) -> Result<()> {
-        let (cluster, node) = (&self.0, self.node());
-        let config = |why| KubeadmError::Config {
-            node: node.name.clone(),
-            why,
+    /// Creates the node, and starts Kubernetes and the managers in it.
+    async fn create(
+        context: &World,
+        images: &Images,
+        kubeconfig: Option<&Path>,
+        stop: &Stop,
+    ) -> Result<Self> {
+        // not a part of the cluster that is tested, so nothing is reported about it
+        let discarded_events = Bus::new();
+        let options = Creation {
+            images,
+            overrides: &Overrides::default(),
+            kubeconfig,
+            events: &discarded_events,
+            ..context.create_options(&context.topology, stop)
         };
-        let shared = Shared {
+        let cluster = context.cluster()?.neighbour(&options, ROLE).await?;
+        let management = Self {
+            cluster: Arc::new(cluster),
+        };
+
+        management.run_kubeadm_init(discarded_events, stop).await?;
+        let start_script = format!("{CLUSTER_API_HOME}/start");
+        management
+            .node()
+            .run_quietly(&["bash", &start_script], MANAGERS_READY_TIMEOUT)
+            .await?;
+        Ok(management)
+    }
+
+    async fn run_kubeadm_init(&self, events: Bus, stop: &Stop) -> Result<()> {
+        let cluster = &self.cluster;
+        let node = self.node();
+
+        let settings = Shared {
             kubernetes: cluster.kubernetes.clone(),
             etcd_tag: cluster.etcd_tag.clone(),
             settings: Settings::default(),
@@ -101,170 +177,161 @@ impl Management {
             patience: patience(),
             kubeadm_overrides: KubeadmOverrides::default(),
         };
-        let policy = Policy::of(&cluster.kubernetes).map_err(config)?;
-        let document = config::init(&shared, &policy, &node.name, node.address).map_err(config)?;
+        let config = Policy::of(&cluster.kubernetes)
+            .and_then(|rules| config::init(&settings, &rules, &node.name, node.address))
+            .map_err(|reason| config_error(&node.name, reason))?;
+
         let kubeadm = Kubeadm {
             events,
             redact: cluster.redactor(),
             stop: stop.clone(),
             level: 1,
         };
-        Ok(kubeadm
-            .run(node, "init", &document, &["--skip-phases=addon"])
-            .await?)
+        kubeadm
+            .run(node, "init", &config, &["--skip-phases=addon"])
+            .await?;
+        Ok(())
     }
 
     fn node(&self) -> &Arc<Node> {
-        self.0.first()
+        self.cluster.first()
     }
 
     /// Runs kubectl as the administrator; returns its output.
     pub(super) async fn kubectl(&self, args: &[&str]) -> Result<String> {
         let argv = [&["kubectl", "--kubeconfig", path::ADMIN_CONF], args].concat();
-        Ok(self
-            .node()
-            .said(&argv, "", CALL)
-            .await
-            .map_err(NodeError::from)?)
+        Ok(self.node().said(&argv, "", COMMAND_TIMEOUT).await?)
     }
 
-    /// A Machine's bootstrap data.
-    pub(super) async fn secret(&self, name: &str) -> Result<String> {
-        let said = self
-            .kubectl(&[
-                "get",
-                "secret",
-                name,
-                "-o",
-                "jsonpath={.data.format} {.data.value}",
-            ])
+    /// Reads a Machine's cloud-config from the Secret with this name.
+    pub(super) async fn read_bootstrap_data(&self, secret: &str) -> Result<String> {
+        let fields = "jsonpath={.data.format} {.data.value}";
+        let output = self
+            .kubectl(&["get", "secret", secret, "-o", fields])
             .await?;
-        let decoded = |text: &str| {
-            STANDARD
-                .decode(text.trim())
-                .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
-        };
-        let (format, value) = said.split_once(' ').unwrap_or_default();
-        match (decoded(format), decoded(value)) {
+        let (format, value) = output.split_once(' ').unwrap_or_default();
+
+        match (decode_base64(format), decode_base64(value)) {
             (Ok(format), Ok(value)) if format == "cloud-config" => Ok(value),
             (Ok(format), Ok(_)) => Err(StepError::Failed(format!(
-                "the bootstrap data of Machine {name} has the format {format:?}; joinder only supports cloud-config"
+                "the bootstrap data of Machine {secret} has the format {format:?}; joinder only supports cloud-config"
             ))),
-            (Err(e), _) | (_, Err(e)) => Err(StepError::Failed(format!("the secret {name}: {e}"))),
+            (Err(error), _) | (_, Err(error)) => {
+                Err(StepError::Failed(format!("the secret {secret}: {error}")))
+            }
         }
     }
 
     /// Creates or changes objects.
     pub(super) async fn apply(&self, objects: &Value) -> Result<()> {
-        let script = r#"printf %s "$1" | kubectl --kubeconfig "$2" apply --server-side --force-conflicts -f -"#;
-        let applied = self
-            .node()
-            .script(script, &[&objects.to_string(), path::ADMIN_CONF], CALL)
-            .await;
-        applied.map(drop).map_err(|e| NodeError::from(e).into())
+        let json = objects.to_string();
+        self.node()
+            .script(APPLY, &[&json, path::ADMIN_CONF], COMMAND_TIMEOUT)
+            .await?;
+        Ok(())
     }
 
-    /// Changes an object of joinder's own kinds.
+    /// Merges a patch into an object, or into its status if the patch has one.
     pub(super) async fn patch(&self, kind: &str, name: &str, patch: &Value) -> Result<()> {
-        let patched = patch.to_string();
-        let status: &[&str] = if patch.get("status").is_some() {
-            &["--subresource=status"]
-        } else {
-            &[]
-        };
-        self.kubectl(
-            &[
-                &["patch", kind, name, "--type=merge", "-p", &patched],
-                status,
-            ]
-            .concat(),
-        )
-        .await
-        .map(drop)
+        let json = patch.to_string();
+        let mut args = vec!["patch", kind, name, "--type=merge", "-p", &json];
+        if patch.get("status").is_some() {
+            args.push("--subresource=status");
+        }
+
+        self.kubectl(&args).await?;
+        Ok(())
     }
 
     /// The replicas of the `KubeadmControlPlane`, if there is one.
     pub(super) async fn replicas(&self) -> Option<u8> {
-        let all = self
-            .list(&format!("{CONTROL_PLANE}/kubeadmcontrolplanes"))
-            .await
-            .ok()?;
-        u8::try_from(all.first()?["spec"]["replicas"].as_u64()?).ok()
+        let control_planes = self.list(ObjectKind::KubeadmControlPlane).await.ok()?;
+        let replicas = control_planes.first()?["spec"]["replicas"].as_u64()?;
+        u8::try_from(replicas).ok()
     }
 
     /// Creates Machines until there are `replicas`. The Cluster is paused until the next `apply`, so that no controller sees a part of them.
     pub(super) async fn add_machines(&self, cluster: &str, replicas: u8) -> Result<()> {
         self.patch("cluster", cluster, &json!({"spec": {"paused": true}}))
             .await?;
-        let failed = StepError::Failed;
-        let control_planes = self
-            .list(&format!("{CONTROL_PLANE}/kubeadmcontrolplanes"))
-            .await
-            .map_err(failed)?;
-        let machines = self
-            .list(&format!("{CORE}/machines"))
-            .await
-            .map_err(failed)?;
+
+        let control_planes = self.list(ObjectKind::KubeadmControlPlane).await?;
+        let machines = self.list(ObjectKind::Machine).await?;
         let (Some(control_plane), Some(machine)) = (control_planes.first(), machines.first())
         else {
             return Err(StepError::Failed("there is no Machine yet".into()));
         };
+
         let names: Vec<String> = (machines.len()..usize::from(replicas))
-            .map(|n| format!("{cluster}-parallel-{}", n + 1))
+            .map(|index| format!("{cluster}-parallel-{}", index + 1))
             .collect();
-        self.apply(&more_machines(control_plane, machine, &names))
+        self.apply(&copy_machine(control_plane, machine, &names))
             .await
     }
 
-    /// Checks that the managers run.
-    pub(super) async fn alive(&self) -> Result<()> {
-        let script = r#"cd "$1" && shift && for manager; do
-            systemctl --quiet is-active "$manager" || { echo "Cluster API's manager $manager has ended:"; tail -n 5 "log/$manager.log"; exit 1; }
-        done"#;
-        let [core, bootstrap, control_plane] = CLUSTER_API_MANAGERS.map(|(name, _)| name);
+    pub(super) async fn check_managers_run(&self) -> Result<()> {
+        let mut args = vec![CLUSTER_API_HOME];
+        args.extend(CLUSTER_API_MANAGERS.map(|(name, _)| name));
+
         self.node()
-            .script(
-                script,
-                &[CLUSTER_API_HOME, core, bootstrap, control_plane],
-                CALL,
-            )
-            .await
-            .map(drop)
-            .map_err(|e| NodeError::from(e).into())
+            .script(CHECK_MANAGERS, &args, COMMAND_TIMEOUT)
+            .await?;
+        Ok(())
     }
 
-    /// The objects of a kind, which is given as `GROUP/VERSION/KINDS`.
-    pub(super) async fn list(&self, kind: &str) -> Result<Vec<Value>, String> {
-        let text = self.0.ask_api(&format!("/apis/{kind}")).await?;
-        let list: Value = serde_json::from_str(&text).map_err(|e| e.to_string())?;
+    pub(super) async fn list(&self, kind: ObjectKind) -> Result<Vec<Value>, ListError> {
+        let reply = self
+            .cluster
+            .ask_api(&kind.api_path())
+            .await
+            .map_err(|reason| ListError::NoAnswer { reason })?;
+        let list: Value = serde_json::from_str(&reply)?;
         Ok(list["items"].as_array().cloned().unwrap_or_default())
     }
 
+    /// False if the API server does not answer.
+    pub(super) async fn has_no_objects(&self, kind: ObjectKind) -> bool {
+        self.list(kind)
+            .await
+            .is_ok_and(|objects| objects.is_empty())
+    }
+
     /// Saves the managers' logs in the artifacts.
-    pub(super) async fn keep_logs(&self, world: &World) {
-        let Some(dir) = world.artifacts().map(|dir| dir.join("cluster-api")) else {
+    pub(super) async fn save_logs(&self, context: &World) {
+        let Some(artifacts) = context.artifacts() else {
             return;
         };
-        let redact = self.0.redactor();
+
+        let dir = artifacts.join("cluster-api");
         for (manager, _) in CLUSTER_API_MANAGERS {
-            let kept = match self
-                .node()
-                .read(&format!("{CLUSTER_API_HOME}/log/{manager}.log"))
-                .await
-            {
-                Ok(log) => write_atomic(
-                    &dir.join(format!("{manager}.log")),
-                    redact.apply(&String::from_utf8_lossy(&log)).as_bytes(),
-                    0o644,
-                )
-                .map_err(|e| e.to_string()),
-                Err(e) => Err(e.to_string()),
-            };
-            if let Err(why) = kept {
-                world.events.warn(format!(
-                    "the log of Cluster API's manager {manager} was not saved: {why}"
+            if let Err(error) = self.save_log(manager, &dir).await {
+                context.events.warn(format!(
+                    "the log of Cluster API's manager {manager} was not saved: {error}"
                 ));
             }
         }
     }
+
+    async fn save_log(&self, manager: &str, dir: &Path) -> Result<(), SaveLogError> {
+        let log = self
+            .node()
+            .read(&format!("{CLUSTER_API_HOME}/log/{manager}.log"))
+            .await?;
+        let redacted = self
+            .cluster
+            .redactor()
+            .apply(&String::from_utf8_lossy(&log));
+
+        write_atomic(
+            &dir.join(format!("{manager}.log")),
+            redacted.as_bytes(),
+            0o644,
+        )?;
+        Ok(())
+    }
+}
+
+fn decode_base64(text: &str) -> Result<String, DecodeError> {
+    let bytes = STANDARD.decode(text.trim())?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }

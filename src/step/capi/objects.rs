@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::cluster::{Cluster, PodSubnet};
 use crate::step::{Result, StepError, World, init_documents};
@@ -10,177 +10,258 @@ use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 
 /// The group of joinder's own kinds, with their version.
-pub(super) const INFRASTRUCTURE: &str = "infrastructure.cluster.x-k8s.io/v1alpha1";
-pub(super) const CORE: &str = "cluster.x-k8s.io/v1beta2";
-const BOOTSTRAP: &str = "bootstrap.cluster.x-k8s.io/v1beta2";
-pub(super) const CONTROL_PLANE: &str = "controlplane.cluster.x-k8s.io/v1beta2";
+pub(super) const INFRASTRUCTURE_API: &str = "infrastructure.cluster.x-k8s.io/v1alpha1";
+pub(super) const CORE_API: &str = "cluster.x-k8s.io/v1beta2";
+const BOOTSTRAP_API: &str = "bootstrap.cluster.x-k8s.io/v1beta2";
+pub(super) const CONTROL_PLANE_API: &str = "controlplane.cluster.x-k8s.io/v1beta2";
 /// Documents that Cluster API's kubeadm configuration has no place for. They are added to the file for `kubeadm init`.
-const MORE: &str = "/etc/joinder/kubeadm.yaml";
-const ADD_MORE: &str = "[ ! -e /run/kubeadm/kubeadm.yaml ] || cat /etc/joinder/kubeadm.yaml >>/run/kubeadm/kubeadm.yaml";
+const EXTRA_DOCUMENTS_FILE: &str = "/etc/joinder/kubeadm.yaml";
+const APPEND_EXTRA_DOCUMENTS: &str = "[ ! -e /run/kubeadm/kubeadm.yaml ] || cat /etc/joinder/kubeadm.yaml >>/run/kubeadm/kubeadm.yaml";
 
 /// What is asked of the `KubeadmControlPlane`.
-pub(super) struct Wanted {
+pub(super) struct ControlPlaneSettings {
     pub(super) replicas: u8,
     pub(super) max_surge: u8,
     pub(super) rollout: bool,
     pub(super) remediate_after: Option<Duration>,
 }
 
-/// All objects as a list. kubeadm is configured as in joinder's other clusters.
-pub(super) fn of(world: &World, cluster: &Cluster, wanted: &Wanted, stop: &Stop) -> Result<Value> {
-    let documents = init_documents(world, cluster, cluster.first(), stop)?;
-    let kubeadm = kubeadm(&documents).map_err(StepError::Failed)?;
-    let (name, metadata) = (
-        &cluster.name,
-        json!({"name": cluster.name, "namespace": "default"}),
-    );
-    let (host, port) = cluster
-        .endpoint
-        .rsplit_once(':')
-        .unwrap_or((&cluster.endpoint, "6443"));
-    let reference = |group: &str, kind: &str| json!({"apiGroup": group.split('/').next(), "kind": kind, "name": name});
-    let object = |group: &str, kind: &str, spec: Value| json!({"apiVersion": group, "kind": kind, "metadata": metadata, "spec": spec});
-    let PodSubnet { pods, services, .. } = world.topology.pod_subnet;
-    let mut control_plane = json!({
-        "replicas": wanted.replicas,
-        "version": cluster.kubernetes,
-        "rollout": {"strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": wanted.max_surge}}},
-        "machineTemplate": {"spec": {"infrastructureRef": reference(INFRASTRUCTURE, "JoinderMachineTemplate")}},
-        "kubeadmConfigSpec": kubeadm,
-    });
-    if wanted.rollout {
-        control_plane["rollout"]["after"] = json!(Stamp::now().wall.to_string());
-    }
-    let mut items = vec![
+/// All objects of the cluster, as a `List`. kubeadm is configured as in joinder's other clusters.
+pub(super) fn cluster_objects(
+    context: &World,
+    cluster: &Cluster,
+    settings: &ControlPlaneSettings,
+    stop: &Stop,
+) -> Result<Value> {
+    let documents = init_documents(context, cluster, cluster.first(), stop)?;
+    let control_plane = control_plane_spec(cluster, settings, &kubeadm_config_spec(&documents)?);
+
+    let name = &cluster.name;
+    let mut objects = vec![
         object(
-            INFRASTRUCTURE,
+            INFRASTRUCTURE_API,
             "JoinderCluster",
-            json!({"controlPlaneEndpoint": {"host": host, "port": port.parse::<u16>().unwrap_or(6443)}}),
+            name,
+            &joinder_cluster_spec(&cluster.endpoint),
         ),
         object(
-            INFRASTRUCTURE,
+            INFRASTRUCTURE_API,
             "JoinderMachineTemplate",
-            json!({"template": {"spec": {}}}),
+            name,
+            &json!({"template": {"spec": {}}}),
         ),
-        object(CONTROL_PLANE, "KubeadmControlPlane", control_plane),
         object(
-            CORE,
+            CONTROL_PLANE_API,
+            "KubeadmControlPlane",
+            name,
+            &control_plane,
+        ),
+        object(
+            CORE_API,
             "Cluster",
-            json!({
-                "paused": false,
-                "clusterNetwork": {"pods": {"cidrBlocks": [pods.to_string()]}, "services": {"cidrBlocks": [services.to_string()]}},
-                "controlPlaneRef": reference(CONTROL_PLANE, "KubeadmControlPlane"),
-                "infrastructureRef": reference(INFRASTRUCTURE, "JoinderCluster"),
-            }),
+            name,
+            &cluster_spec(name, &context.topology.pod_subnet),
         ),
     ];
-    if let Some(limit) = wanted.remediate_after {
-        let unhealthy = |status: &str| json!({"type": "Ready", "status": status, "timeoutSeconds": limit.as_secs()});
-        let spec = json!({
-            "clusterName": name,
-            "selector": {"matchLabels": {"cluster.x-k8s.io/control-plane": ""}},
-            "checks": {"unhealthyNodeConditions": [unhealthy("Unknown"), unhealthy("False")]},
-        });
-        items.push(object(CORE, "MachineHealthCheck", spec));
+    if let Some(timeout) = settings.remediate_after {
+        let spec = health_check_spec(name, timeout);
+        objects.push(object(CORE_API, "MachineHealthCheck", name, &spec));
     }
-    Ok(json!({"apiVersion": "v1", "kind": "List", "items": items}))
+    Ok(object_list(&objects))
 }
 
-/// More Machines with these names and all that belongs to them, as the `KubeadmControlPlane` writes them. `machine`: one that it has written.
-pub(super) fn more_machines(control_plane: &Value, machine: &Value, names: &[String]) -> Value {
-    let without = |from: &Value, keys: &[&str]| {
-        let all = from
-            .as_object()
-            .into_iter()
-            .flatten()
-            .filter(|(key, _)| !keys.contains(&key.as_str()));
-        all.map(|(key, value)| (key.clone(), value.clone()))
-            .collect::<Value>()
-    };
-    let mut config = without(
-        &control_plane["spec"]["kubeadmConfigSpec"],
-        &["initConfiguration"],
-    );
-    config["joinConfiguration"]["controlPlane"] = json!({});
-    let items = names.iter().flat_map(|name| {
-        let metadata = json!({"name": name, "namespace": "default", "labels": machine["metadata"]["labels"]});
-        let mut whole = metadata.clone();
-        for key in ["annotations", "ownerReferences"] {
-            whole[key] = machine["metadata"][key].clone();
-        }
-        let mut spec = without(&machine["spec"], &["providerID"]);
-        spec["bootstrap"] = json!({"configRef": {"apiGroup": "bootstrap.cluster.x-k8s.io", "kind": "KubeadmConfig", "name": name}});
-        spec["infrastructureRef"]["name"] = json!(name);
-        [
-            json!({"apiVersion": INFRASTRUCTURE, "kind": "JoinderMachine", "metadata": metadata, "spec": {}}),
-            json!({"apiVersion": BOOTSTRAP, "kind": "KubeadmConfig", "metadata": metadata, "spec": config}),
-            json!({"apiVersion": CORE, "kind": "Machine", "metadata": whole, "spec": spec}),
-        ]
+fn object(api_version: &str, kind: &str, name: &str, spec: &Value) -> Value {
+    json!({
+        "apiVersion": api_version,
+        "kind": kind,
+        "metadata": {"name": name, "namespace": "default"},
+        "spec": spec,
+    })
+}
+
+fn object_list(objects: &[Value]) -> Value {
+    json!({"apiVersion": "v1", "kind": "List", "items": objects})
+}
+
+fn reference(api_version: &str, kind: &str, name: &str) -> Value {
+    let group = api_version.split('/').next();
+    json!({"apiGroup": group, "kind": kind, "name": name})
+}
+
+fn joinder_cluster_spec(endpoint: &str) -> Value {
+    let (host, port) = endpoint.rsplit_once(':').unwrap_or((endpoint, "6443"));
+    let port: u16 = port.parse().unwrap_or(6443);
+    json!({"controlPlaneEndpoint": {"host": host, "port": port}})
+}
+
+fn control_plane_spec(
+    cluster: &Cluster,
+    settings: &ControlPlaneSettings,
+    kubeadm_config: &Value,
+) -> Value {
+    let machine_template = reference(INFRASTRUCTURE_API, "JoinderMachineTemplate", &cluster.name);
+    let mut spec = json!({
+        "replicas": settings.replicas,
+        "version": cluster.kubernetes,
+        "rollout": {
+            "strategy": {
+                "type": "RollingUpdate",
+                "rollingUpdate": {"maxSurge": settings.max_surge},
+            },
+        },
+        "machineTemplate": {"spec": {"infrastructureRef": machine_template}},
+        "kubeadmConfigSpec": kubeadm_config,
     });
-    json!({"apiVersion": "v1", "kind": "List", "items": items.collect::<Vec<_>>()})
+
+    if settings.rollout {
+        spec["rollout"]["after"] = json!(Stamp::now().wall.to_string());
+    }
+    spec
+}
+
+fn cluster_spec(name: &str, subnets: &PodSubnet) -> Value {
+    json!({
+        "paused": false,
+        "clusterNetwork": {
+            "pods": {"cidrBlocks": [subnets.pods.to_string()]},
+            "services": {"cidrBlocks": [subnets.services.to_string()]},
+        },
+        "controlPlaneRef": reference(CONTROL_PLANE_API, "KubeadmControlPlane", name),
+        "infrastructureRef": reference(INFRASTRUCTURE_API, "JoinderCluster", name),
+    })
+}
+
+fn health_check_spec(cluster_name: &str, timeout: Duration) -> Value {
+    json!({
+        "clusterName": cluster_name,
+        "selector": {"matchLabels": {"cluster.x-k8s.io/control-plane": ""}},
+        "checks": {
+            "unhealthyNodeConditions": [
+                {"type": "Ready", "status": "Unknown", "timeoutSeconds": timeout.as_secs()},
+                {"type": "Ready", "status": "False", "timeoutSeconds": timeout.as_secs()},
+            ],
+        },
+    })
+}
+
+/// Machines with these names and all that belongs to them, as the `KubeadmControlPlane` writes them. `original`: one that it has written.
+pub(super) fn copy_machine(control_plane: &Value, original: &Value, names: &[String]) -> Value {
+    let mut join_config = without_key(
+        &control_plane["spec"]["kubeadmConfigSpec"],
+        "initConfiguration",
+    );
+    join_config["joinConfiguration"]["controlPlane"] = json!({});
+
+    let mut objects = Vec::new();
+    for name in names {
+        let infrastructure = object(INFRASTRUCTURE_API, "JoinderMachine", name, &json!({}));
+        let bootstrap = object(BOOTSTRAP_API, "KubeadmConfig", name, &join_config);
+        for mut object in [infrastructure, bootstrap] {
+            copy_metadata(original, &mut object, &["labels"]);
+            objects.push(object);
+        }
+
+        let mut spec = without_key(&original["spec"], "providerID");
+        spec["bootstrap"] = json!({"configRef": reference(BOOTSTRAP_API, "KubeadmConfig", name)});
+        spec["infrastructureRef"]["name"] = json!(name);
+        let mut machine = object(CORE_API, "Machine", name, &spec);
+        copy_metadata(
+            original,
+            &mut machine,
+            &["labels", "annotations", "ownerReferences"],
+        );
+        objects.push(machine);
+    }
+    object_list(&objects)
+}
+
+fn copy_metadata(from: &Value, to: &mut Value, keys: &[&str]) {
+    for key in keys {
+        to["metadata"][key] = from["metadata"][key].clone();
+    }
+}
+
+fn without_key(map: &Value, key: &str) -> Value {
+    let mut map = map.as_object().cloned().unwrap_or_default();
+    map.retain(|other, _| other != key);
+    Value::Object(map)
 }
 
 /// The status of infrastructure that is ready.
-pub(super) fn provisioned() -> Value {
+pub(super) fn provisioned_status() -> Value {
     json!({"status": {"initialization": {"provisioned": true}}})
 }
 
 /// A `KubeadmConfigSpec` with what these documents for `kubeadm init` say.
-fn kubeadm(documents: &str) -> Result<Value, String> {
-    let parsed: Result<Vec<Value>, _> = documents
-        .split("---\n")
-        .map(serde_saphyr::from_str)
-        .collect();
-    let (ours, more): (Vec<Value>, Vec<Value>) = parsed
-        .map_err(|e| e.to_string())?
-        .into_iter()
-        .partition(|document| {
-            ["ClusterConfiguration", "InitConfiguration"]
-                .map(Some)
-                .contains(&document["kind"].as_str())
-        });
-    let document = |kind: &str| {
-        ours.iter()
-            .find(|document| document["kind"] == kind)
-            .cloned()
-            .unwrap_or_default()
-    };
-    let (cluster, init) = (
-        document("ClusterConfiguration"),
-        document("InitConfiguration"),
-    );
-    if cluster["apiVersion"]
-        .as_str()
-        .is_none_or(|version| version.ends_with("v1beta3"))
-    {
-        return Err("`capi` needs Kubernetes 1.31 or newer".into());
+fn kubeadm_config_spec(documents: &str) -> Result<Value> {
+    let documents = parse_documents(documents)?;
+    let cluster_config = find_document(&documents, "ClusterConfiguration");
+    let init_config = find_document(&documents, "InitConfiguration");
+
+    let api_version = cluster_config["apiVersion"].as_str();
+    if api_version.is_none_or(|version| version.ends_with("v1beta3")) {
+        return Err(StepError::Failed(
+            "`capi` needs Kubernetes 1.31 or newer".into(),
+        ));
     }
-    let parts = [
+
+    let mut cluster_settings = Map::new();
+    for key in [
         "apiServer",
         "controllerManager",
         "scheduler",
         "etcd",
         "featureGates",
-    ];
-    let cluster: Value = parts
-        .into_iter()
-        .filter_map(|part| Some((part.to_owned(), cluster.get(part)?.clone())))
-        .collect();
-    let registration = json!({"nodeRegistration": {
-        "criSocket": init["nodeRegistration"]["criSocket"],
-        "ignorePreflightErrors": init["nodeRegistration"]["ignorePreflightErrors"],
-        "kubeletExtraArgs": [{"name": "provider-id", "value": "joinder:///{{ ds.meta_data.instance_id }}"}],
-    }});
-    let more: Result<Vec<String>, _> = more.iter().map(serde_saphyr::to_string).collect();
-    let more = format!("---\n{}", more.map_err(|e| e.to_string())?.join("---\n"));
+    ] {
+        if let Some(value) = cluster_config.get(key) {
+            cluster_settings.insert(key.to_owned(), value.clone());
+        }
+    }
+    let node_settings = json!({
+        "nodeRegistration": {
+            "criSocket": init_config["nodeRegistration"]["criSocket"],
+            "ignorePreflightErrors": init_config["nodeRegistration"]["ignorePreflightErrors"],
+            "kubeletExtraArgs": [
+                {"name": "provider-id", "value": "joinder:///{{ ds.meta_data.instance_id }}"},
+            ],
+        },
+    });
+
     Ok(json!({
         "format": "cloud-config",
-        "files": [{"path": MORE, "content": more}],
-        "preKubeadmCommands": [ADD_MORE],
-        "clusterConfiguration": cluster,
-        "initConfiguration": registration,
-        "joinConfiguration": registration,
+        "files": [{"path": EXTRA_DOCUMENTS_FILE, "content": extra_documents(&documents)?}],
+        "preKubeadmCommands": [APPEND_EXTRA_DOCUMENTS],
+        "clusterConfiguration": cluster_settings,
+        "initConfiguration": node_settings,
+        "joinConfiguration": node_settings,
     }))
+}
+
+fn parse_documents(yaml: &str) -> Result<Vec<Value>> {
+    let documents: Result<Vec<Value>, _> =
+        yaml.split("---\n").map(serde_saphyr::from_str).collect();
+    documents.map_err(|error| StepError::Failed(error.to_string()))
+}
+
+/// Null if there is none of this kind.
+fn find_document<'a>(documents: &'a [Value], kind: &str) -> &'a Value {
+    documents
+        .iter()
+        .find(|document| document["kind"] == kind)
+        .unwrap_or(&Value::Null)
+}
+
+/// The documents that a `KubeadmConfigSpec` has no place for, as YAML.
+fn extra_documents(documents: &[Value]) -> Result<String> {
+    let mut texts = Vec::new();
+    for document in documents {
+        if document["kind"] != "ClusterConfiguration" && document["kind"] != "InitConfiguration" {
+            let text = serde_saphyr::to_string(document)
+                .map_err(|error| StepError::Failed(error.to_string()))?;
+            texts.push(text);
+        }
+    }
+    Ok(format!("---\n{}", texts.join("---\n")))
 }
 
 #[cfg(test)]
@@ -203,21 +284,28 @@ failSwapOn: false
 
     #[test]
     fn kubeadm_gets_the_same_settings_as_without_cluster_api() {
-        insta::assert_json_snapshot!("kubeadm_config_spec", kubeadm(DOCUMENTS).expect("made"));
-        let old = DOCUMENTS.replace("v1beta4", "v1beta3");
-        assert!(kubeadm(&old).is_err_and(|why| why.contains("1.31")));
+        insta::assert_json_snapshot!(
+            "kubeadm_config_spec",
+            kubeadm_config_spec(DOCUMENTS).expect("made")
+        );
+
+        let v1beta3 = DOCUMENTS.replace("v1beta4", "v1beta3");
+        assert!(
+            kubeadm_config_spec(&v1beta3).is_err_and(|error| error.to_string().contains("1.31"))
+        );
     }
 
     #[test]
-    fn added_machines_are_like_the_first_one_but_for_what_is_its_own() {
+    fn copies_of_a_machine_lack_its_identity() {
         let control_plane =
-            json!({"spec": {"kubeadmConfigSpec": kubeadm(DOCUMENTS).expect("made")}});
+            json!({"spec": {"kubeadmConfigSpec": kubeadm_config_spec(DOCUMENTS).expect("made")}});
         let machine = json!({
             "metadata": {"name": "one-x", "uid": "1", "labels": {"cluster.x-k8s.io/control-plane": ""}, "ownerReferences": [{"uid": "0"}]},
             "spec": {"version": "v1.36.3", "providerID": "joinder:///cp1", "infrastructureRef": {"kind": "JoinderMachine", "name": "one-x"}},
         });
-        let all = more_machines(&control_plane, &machine, &["two".into(), "three".into()]);
-        let items = all["items"].as_array().expect("a list");
+
+        let list = copy_machine(&control_plane, &machine, &["two".into(), "three".into()]);
+        let items = list["items"].as_array().expect("a list");
         let kinds: Vec<&str> = items
             .iter()
             .filter_map(|item| item["kind"].as_str())
@@ -226,12 +314,15 @@ failSwapOn: false
             kinds,
             ["JoinderMachine", "KubeadmConfig", "Machine"].repeat(2)
         );
-        let (config, copy) = (&items[4], &items[5]);
+
+        let config = &items[4];
         assert_eq!(config["spec"]["initConfiguration"], Value::Null);
         assert_eq!(
             config["spec"]["joinConfiguration"]["controlPlane"],
             json!({})
         );
+
+        let copy = &items[5];
         assert_eq!(
             copy["spec"]["infrastructureRef"],
             json!({"kind": "JoinderMachine", "name": "three"})

@@ -8,39 +8,53 @@ use serde_json::{Value, json};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::Instant;
 
-use super::machine;
-use super::management::Management;
-use super::objects::{CONTROL_PLANE, CORE, INFRASTRUCTURE, provisioned};
-use crate::cluster::node::{Node, NodeError, Role};
+use super::machine::bootstrap;
+use super::management::{ListError, ManagementCluster, ObjectKind};
+use super::objects::provisioned_status;
+use crate::cluster::node::{Node, Role};
 use crate::kubeadm::Kubeadm;
-use crate::step::init::initialized;
-use crate::step::scale::{create_nodes, delete_container};
+use crate::step::init::finish_init;
+use crate::step::scale::{add_nodes, delete_container};
 use crate::step::{Result, StepError, World};
 use crate::sys::stop::Stop;
 
 /// What a `providerID` begins with; the node's name follows.
-const PROVIDER: &str = "joinder:///";
-const MACHINE: &str = "joindermachine";
+const PROVIDER_ID_PREFIX: &str = "joinder:///";
+const JOINDER_MACHINE: &str = "joindermachine";
 /// Keeps a deleted `JoinderMachine` until its node is removed.
 const FINALIZER: &str = "infrastructure.cluster.x-k8s.io/joindermachine";
 
 /// Makes and removes nodes as Cluster API's objects ask for it.
 pub(super) struct Provider<'a> {
-    world: &'a mut World,
-    management: &'a Management,
-    /// How long a machine takes to be provisioned.
-    delay: Duration,
+    context: &'a mut World,
+    management: &'a ManagementCluster,
+    provisioning_delay: Duration,
     stop: &'a Stop,
-    /// The bootstraps that run; they end with the provider.
-    work: JoinSet<Result<()>>,
-    failures: Vec<StepError>,
-    /// By Machine: its node, and how to end its bootstrap.
-    bootstraps: BTreeMap<String, (String, AbortHandle)>,
-    first_seen: BTreeMap<String, Instant>,
-    /// Did the cluster have a control plane at the last pass?
-    initialized: Option<bool>,
-    /// The last conditions of each object.
-    reported: BTreeMap<String, BTreeMap<String, String>>,
+    /// They end with the provider.
+    running_bootstraps: JoinSet<Result<()>>,
+    bootstrap_failures: Vec<StepError>,
+    bootstraps_by_machine: BTreeMap<String, Bootstrap>,
+    /// When the provider first found each Machine that needs a node.
+    requested_at: BTreeMap<String, Instant>,
+    /// Did the cluster have a control plane at the last pass? `None` before the first one.
+    was_initialized: Option<bool>,
+    /// By kind and name of the object.
+    last_conditions: BTreeMap<String, Conditions>,
+}
+
+/// A bootstrap that was started.
+struct Bootstrap {
+    node_name: String,
+    task: AbortHandle,
+}
+
+/// An object's conditions by their type: `True`, or another status with its reason.
+type Conditions = BTreeMap<String, String>;
+
+/// Whether the cluster is as its objects ask for it.
+pub(super) enum Progress {
+    Finished,
+    Pending { reason: String },
 }
 
 /// Cluster API's objects at one moment.
@@ -48,60 +62,39 @@ struct Objects {
     clusters: Vec<Value>,
     control_planes: Vec<Value>,
     machines: Vec<Value>,
-    /// The `JoinderMachine`s.
-    infrastructure: Vec<Value>,
-}
-
-fn name(object: &Value) -> &str {
-    object["metadata"]["name"].as_str().unwrap_or_default()
-}
-
-fn deleted(object: &Value) -> bool {
-    object["metadata"]["deletionTimestamp"].is_string()
-}
-
-/// The node of a `JoinderMachine`.
-fn node(machine: &Value) -> Option<&str> {
-    machine["spec"]["providerID"]
-        .as_str()?
-        .strip_prefix(PROVIDER)
-}
-
-/// An object's conditions: `True`, or another status with its reason.
-fn conditions(object: &Value) -> BTreeMap<String, String> {
-    let text =
-        |condition: &Value, key: &str| condition[key].as_str().unwrap_or_default().to_owned();
-    let state = |condition: &Value| match text(condition, "status") {
-        status if status == "True" => status,
-        status => format!("{status} ({})", text(condition, "reason")),
-    };
-    object["status"]["conditions"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .map(|condition| (text(condition, "type"), state(condition)))
-        .collect()
+    joinder_machines: Vec<Value>,
 }
 
 impl Objects {
-    async fn read(management: &Management) -> Result<Self, String> {
+    async fn read(management: &ManagementCluster) -> Result<Self, ListError> {
         Ok(Self {
-            clusters: management.list(&format!("{CORE}/clusters")).await?,
-            control_planes: management
-                .list(&format!("{CONTROL_PLANE}/kubeadmcontrolplanes"))
-                .await?,
-            machines: management.list(&format!("{CORE}/machines")).await?,
-            infrastructure: management
-                .list(&format!("{INFRASTRUCTURE}/joindermachines"))
-                .await?,
+            clusters: management.list(ObjectKind::Cluster).await?,
+            control_planes: management.list(ObjectKind::KubeadmControlPlane).await?,
+            machines: management.list(ObjectKind::Machine).await?,
+            joinder_machines: management.list(ObjectKind::JoinderMachine).await?,
         })
     }
 
+    fn is_control_plane_initialized(&self) -> bool {
+        self.control_planes.first().is_some_and(|object| {
+            object["status"]["initialization"]["controlPlaneInitialized"] == true
+        })
+    }
+
+    /// The name of the Secret with the bootstrap data for a `JoinderMachine`, once Cluster API has written it.
+    fn bootstrap_secret(&self, joinder_machine: &str) -> Option<&str> {
+        let owner = self
+            .machines
+            .iter()
+            .find(|machine| machine["spec"]["infrastructureRef"]["name"] == joinder_machine)?;
+        owner["spec"]["bootstrap"]["dataSecretName"].as_str()
+    }
+
     /// What Cluster API still has to do; `None` if it has finished.
-    fn missing(&self) -> Option<String> {
-        let machines = self.machines.len();
+    fn remaining_work(&self) -> Option<String> {
+        let machines = self.machines.len() as u64;
         let cluster = self.clusters.first()?;
-        if deleted(cluster) {
+        if is_deleted(cluster) {
             return Some(format!(
                 "{machines} Machines of the deleted Cluster are left"
             ));
@@ -109,241 +102,359 @@ impl Objects {
         let Some(control_plane) = self.control_planes.first() else {
             return Some("there is no KubeadmControlPlane".into());
         };
-        let (spec, status) = (&control_plane["spec"], &control_plane["status"]);
-        let count = |key: &str| status[key].as_u64().unwrap_or(0);
-        let wanted = spec["replicas"].as_u64().unwrap_or(0);
-        let (available, current) = (count("availableReplicas"), count("upToDateReplicas"));
-        let observed = status["observedGeneration"] == control_plane["metadata"]["generation"];
-        let done = observed
-            && [count("replicas"), available, current, machines as u64]
-                .iter()
-                .all(|n| *n == wanted);
-        (!done).then(|| format!("{machines} Machines for {wanted} replicas, {available} available, {current} up to date"))
+
+        let status = &control_plane["status"];
+        let desired = control_plane["spec"]["replicas"].as_u64().unwrap_or(0);
+        let existing = status["replicas"].as_u64().unwrap_or(0);
+        let available = status["availableReplicas"].as_u64().unwrap_or(0);
+        let up_to_date = status["upToDateReplicas"].as_u64().unwrap_or(0);
+
+        let is_status_current =
+            status["observedGeneration"] == control_plane["metadata"]["generation"];
+        if is_status_current && [existing, available, up_to_date, machines] == [desired; 4] {
+            return None;
+        }
+        Some(format!(
+            "{machines} Machines for {desired} replicas, {available} available, {up_to_date} up to date"
+        ))
     }
 }
 
 impl<'a> Provider<'a> {
     pub(super) fn new(
-        world: &'a mut World,
-        management: &'a Management,
-        delay: Duration,
+        context: &'a mut World,
+        management: &'a ManagementCluster,
+        provisioning_delay: Duration,
         stop: &'a Stop,
     ) -> Self {
         Self {
-            world,
+            context,
             management,
-            delay,
+            provisioning_delay,
             stop,
-            work: JoinSet::new(),
-            failures: Vec::new(),
-            bootstraps: BTreeMap::new(),
-            first_seen: BTreeMap::new(),
-            initialized: None,
-            reported: BTreeMap::new(),
+            running_bootstraps: JoinSet::new(),
+            bootstrap_failures: Vec::new(),
+            bootstraps_by_machine: BTreeMap::new(),
+            requested_at: BTreeMap::new(),
+            was_initialized: None,
+            last_conditions: BTreeMap::new(),
         }
     }
 
-    /// Does what the objects ask for; returns what is still missing.
-    pub(super) async fn pass(&mut self) -> Result<Option<String>> {
-        self.management.alive().await?;
-        let seen = match Objects::read(self.management).await {
-            Ok(seen) => seen,
-            Err(why) => return Ok(Some(why)),
+    /// One pass: reads the objects, and does what they ask for.
+    pub(super) async fn reconcile(&mut self) -> Result<Progress> {
+        self.management.check_managers_run().await?;
+        let objects = match Objects::read(self.management).await {
+            Ok(objects) => objects,
+            Err(error) => {
+                return Ok(Progress::Pending {
+                    reason: error.to_string(),
+                });
+            }
         };
-        self.report(&seen);
-        let control_plane = seen.control_planes.first().is_some_and(|object| {
-            object["status"]["initialization"]["controlPlaneInitialized"] == true
-        });
-        if control_plane && self.initialized == Some(false) {
-            let cluster = self.world.cluster()?;
-            initialized(self.world, &cluster, self.stop).await?;
+
+        for object in objects.control_planes.iter().chain(&objects.machines) {
+            self.report_changed_conditions(object);
         }
-        self.initialized = Some(control_plane);
-        for machine in seen
-            .infrastructure
-            .iter()
-            .filter(|machine| deleted(machine))
-        {
-            self.remove(machine).await?;
-        }
-        for machine in seen
-            .infrastructure
-            .iter()
-            .filter(|machine| !deleted(machine) && node(machine).is_none())
-        {
-            let owner = seen.machines.iter().find(|owner| {
-                owner["spec"]["infrastructureRef"]["name"].as_str() == Some(name(machine))
-            });
-            let secret =
-                owner.and_then(|owner| owner["spec"]["bootstrap"]["dataSecretName"].as_str());
-            let since = *self
-                .first_seen
-                .entry(name(machine).to_owned())
-                .or_insert_with(Instant::now);
-            if let Some(secret) = secret.filter(|_| since.elapsed() >= self.delay) {
-                self.provision(name(machine), secret, &seen).await?;
+        self.finish_init_if_due(&objects).await?;
+
+        for machine in &objects.joinder_machines {
+            if is_deleted(machine) {
+                self.remove_machine(machine).await?;
             }
         }
-        while let Some(ended) = self.work.try_join_next() {
-            // a bootstrap that was aborted belongs to a deleted Machine
-            self.failures.extend(ended.ok().and_then(Result::err));
+        for machine in &objects.joinder_machines {
+            if !is_deleted(machine) && node_name(machine).is_none() {
+                self.provision_if_due(object_name(machine), &objects)
+                    .await?;
+            }
         }
+
+        self.check_bootstraps(&objects).await?;
+        self.progress(&objects).await
+    }
+
+    /// Does what follows `kubeadm init`, in the pass that finds the control plane newly initialized.
+    async fn finish_init_if_due(&mut self, objects: &Objects) -> Result<()> {
+        let is_initialized = objects.is_control_plane_initialized();
+        if is_initialized && self.was_initialized == Some(false) {
+            let cluster = self.context.cluster()?;
+            finish_init(self.context, &cluster, self.stop).await?;
+        }
+
+        self.was_initialized = Some(is_initialized);
+        Ok(())
+    }
+
+    /// Fails if bootstraps have failed, no other one runs, and nothing will replace their Machines.
+    async fn check_bootstraps(&mut self, objects: &Objects) -> Result<()> {
+        while let Some(task_result) = self.running_bootstraps.try_join_next() {
+            // a bootstrap that was aborted belongs to a deleted Machine
+            if let Ok(Err(error)) = task_result {
+                self.bootstrap_failures.push(error);
+            }
+        }
+
         // without a health check, Cluster API waits for these Machines for ever
-        let hopeless = self.work.is_empty() && !self.failures.is_empty();
-        if hopeless
+        if self.running_bootstraps.is_empty()
+            && !self.bootstrap_failures.is_empty()
             && self
                 .management
-                .list(&format!("{CORE}/machinehealthchecks"))
+                .has_no_objects(ObjectKind::MachineHealthCheck)
                 .await
-                .is_ok_and(|all| all.is_empty())
         {
             return Err(StepError::Joins {
-                failures: std::mem::take(&mut self.failures),
-                of: seen.machines.len(),
+                failures: std::mem::take(&mut self.bootstrap_failures),
+                node_count: objects.machines.len(),
             });
         }
-        if let Some(missing) = seen.missing() {
-            return Ok(Some(missing));
+        Ok(())
+    }
+
+    async fn progress(&self, objects: &Objects) -> Result<Progress> {
+        if let Some(reason) = objects.remaining_work() {
+            return Ok(Progress::Pending { reason });
         }
-        if !self.work.is_empty() {
-            return Ok(Some("a node is still bootstrapping".into()));
+        if !self.running_bootstraps.is_empty() {
+            return Ok(Progress::Pending {
+                reason: "a node is still bootstrapping".into(),
+            });
         }
+
         // Kubernetes notices only after 40 s that a node is gone
-        for node in self.world.cluster.iter().flat_map(|cluster| &cluster.nodes) {
-            if let Some(trouble) = node.trouble().await.map_err(NodeError::from)? {
-                return Ok(Some(format!(
-                    "{} {trouble}, and its Machine exists",
-                    node.name
-                )));
+        if let Some(cluster) = &self.context.cluster {
+            for node in &cluster.nodes {
+                if let Some(state) = node.trouble().await? {
+                    let reason = format!("{} {state}, and its Machine exists", node.name);
+                    return Ok(Progress::Pending { reason });
+                }
             }
         }
-        Ok(None)
+        Ok(Progress::Finished)
     }
 
-    /// Reports the conditions that have changed, one line for each object.
-    fn report(&mut self, seen: &Objects) {
-        for object in seen.control_planes.iter().chain(&seen.machines) {
-            let about = format!(
-                "{} {}",
-                object["kind"].as_str().unwrap_or_default(),
-                name(object)
-            );
-            let now = conditions(object);
-            let before = self
-                .reported
-                .insert(about.clone(), now.clone())
-                .unwrap_or_default();
+    fn report_changed_conditions(&mut self, object: &Value) {
+        let kind = object["kind"].as_str().unwrap_or_default();
+        let title = format!("{kind} {}", object_name(object));
+        let current = conditions(object);
+        let previous = self
+            .last_conditions
+            .insert(title.clone(), current.clone())
+            .unwrap_or_default();
+
+        let mut changes = Vec::new();
+        for (condition, state) in &current {
             // a new condition says little: nothing has happened to the object yet
-            let changed = now
-                .iter()
-                .filter(|(kind, state)| before.get(*kind).is_some_and(|before| before != *state));
-            let changed: Vec<String> = changed
-                .map(|(kind, state)| format!("{kind} {state}"))
-                .collect();
-            if !changed.is_empty() {
-                self.world
-                    .events
-                    .note(format!("{about}: {}", changed.join(", ")));
+            if previous
+                .get(condition)
+                .is_some_and(|previous_state| previous_state != state)
+            {
+                changes.push(format!("{condition} {state}"));
             }
+        }
+
+        if !changes.is_empty() {
+            self.context
+                .events
+                .note(format!("{title}: {}", changes.join(", ")));
         }
     }
 
-    /// Makes a node for a Machine, and starts its bootstrap.
-    async fn provision(&mut self, machine: &str, secret: &str, seen: &Objects) -> Result<()> {
-        let node = self.free_node(seen).await?;
-        let patch = json!({"metadata": {"finalizers": [FINALIZER]}, "spec": {"providerID": format!("{PROVIDER}{}", node.name)}});
-        self.management.patch(MACHINE, machine, &patch).await?;
-        let addresses = json!([{"type": "InternalIP", "address": node.address}, {"type": "Hostname", "address": node.name}]);
-        let mut status = provisioned();
-        status["status"]["addresses"] = addresses;
-        self.management.patch(MACHINE, machine, &status).await?;
-        let data = self.management.secret(secret).await?;
-        let cluster = self.world.cluster()?;
-        let events = self.world.events.clone();
-        events.note(format!("Machine {machine} has got the node {}", node.name));
+    /// Gives a Machine a node and starts its bootstrap, once it has bootstrap data and its delay is over.
+    async fn provision_if_due(&mut self, machine: &str, objects: &Objects) -> Result<()> {
+        let requested_at = *self
+            .requested_at
+            .entry(machine.to_owned())
+            .or_insert_with(Instant::now);
+        if requested_at.elapsed() < self.provisioning_delay {
+            return Ok(());
+        }
+        let Some(secret) = objects.bootstrap_secret(machine) else {
+            return Ok(());
+        };
+
+        let node = self.find_or_create_free_node(objects).await?;
+        self.assign_node(machine, &node).await?;
+        let data = self.management.read_bootstrap_data(secret).await?;
+        self.start_bootstrap(machine, node, data)
+    }
+
+    /// Writes the node into the `JoinderMachine`, and marks that as provisioned.
+    async fn assign_node(&self, machine: &str, node: &Node) -> Result<()> {
+        let patch = json!({
+            "metadata": {"finalizers": [FINALIZER]},
+            "spec": {"providerID": format!("{PROVIDER_ID_PREFIX}{}", node.name)},
+        });
+        self.management
+            .patch(JOINDER_MACHINE, machine, &patch)
+            .await?;
+
+        let mut patch = provisioned_status();
+        patch["status"]["addresses"] = json!([
+            {"type": "InternalIP", "address": node.address},
+            {"type": "Hostname", "address": node.name},
+        ]);
+        self.management
+            .patch(JOINDER_MACHINE, machine, &patch)
+            .await
+    }
+
+    fn start_bootstrap(&mut self, machine: &str, node: Arc<Node>, data: String) -> Result<()> {
+        let cluster = self.context.cluster()?;
+        let events = self.context.events.clone();
+        let node_name = node.name.clone();
+        events.note(format!("Machine {machine} has got the node {node_name}"));
+
         let kubeadm = Kubeadm {
             events: events.clone(),
             redact: cluster.redactor(),
             stop: self.stop.clone(),
-            level: self.world.kubeadm_overrides.level(),
+            level: self.context.kubeadm_overrides.level(),
         };
-        let (about, place) = (machine.to_owned(), node.name.clone());
-        let task = self.work.spawn(async move {
-            machine::bootstrap(&node, &cluster, kubeadm, &data)
-                .await
-                .inspect_err(|why| {
-                    events.warn(format!("the bootstrap of Machine {about} failed: {why}"));
-                })
+        let machine_name = machine.to_owned();
+        let task = self.running_bootstraps.spawn(async move {
+            let result = bootstrap(&node, &cluster, kubeadm, &data).await;
+            if let Err(error) = &result {
+                events.warn(format!(
+                    "the bootstrap of Machine {machine_name} failed: {error}"
+                ));
+            }
+            result
         });
-        self.bootstraps.insert(machine.to_owned(), (place, task));
+
+        self.bootstraps_by_machine
+            .insert(machine.to_owned(), Bootstrap { node_name, task });
         Ok(())
     }
 
-    /// A node that no Machine has: one that exists, or a new one.
-    async fn free_node(&mut self, seen: &Objects) -> Result<Arc<Node>> {
-        let taken: Vec<&str> = seen.infrastructure.iter().filter_map(node).collect();
-        let cluster = self.world.cluster()?;
-        let started = |node: &str| self.bootstraps.values().any(|(other, _)| other == node);
-        let free = |node: &&Arc<Node>| !taken.contains(&node.name.as_str()) && !started(&node.name);
-        if let Some(node) = cluster.control_planes().find(free) {
+    async fn find_or_create_free_node(&mut self, objects: &Objects) -> Result<Arc<Node>> {
+        let cluster = self.context.cluster()?;
+        if let Some(node) = cluster
+            .control_planes()
+            .find(|node| !self.belongs_to_machine(node, objects))
+        {
             return Ok(node.clone());
         }
-        let topology = &self.world.topology;
-        let more = topology.resized(
-            topology.count(Role::ControlPlane) + 1,
-            topology.count(Role::Worker),
-        );
-        let (wanted, new) = more.map_err(|e| StepError::Failed(e.to_string()))?;
-        let nodes = create_nodes(self.world, wanted, &new, self.stop).await?;
+
+        let topology = &self.context.topology;
+        let (grown, new_nodes) = topology
+            .resized(
+                topology.count(Role::ControlPlane) + 1,
+                topology.count(Role::Worker),
+            )
+            .map_err(|error| StepError::Failed(error.to_string()))?;
+        let nodes = add_nodes(self.context, grown, &new_nodes, self.stop).await?;
         nodes.into_iter().next().ok_or(StepError::NoCluster)
     }
 
+    /// `objects` lacks the nodes that were assigned in this pass, so the bootstraps count too.
+    fn belongs_to_machine(&self, node: &Node, objects: &Objects) -> bool {
+        let is_in_objects = objects
+            .joinder_machines
+            .iter()
+            .filter_map(node_name)
+            .any(|name| name == node.name);
+        let has_bootstrap = self
+            .bootstraps_by_machine
+            .values()
+            .any(|bootstrap| bootstrap.node_name == node.name);
+        is_in_objects || has_bootstrap
+    }
+
     /// Removes the node of a deleted Machine, then lets its object go.
-    async fn remove(&mut self, machine: &Value) -> Result<()> {
-        if let Some((_, task)) = self.bootstraps.remove(name(machine)) {
-            task.abort();
+    async fn remove_machine(&mut self, joinder_machine: &Value) -> Result<()> {
+        let machine = object_name(joinder_machine);
+        if let Some(bootstrap) = self.bootstraps_by_machine.remove(machine) {
+            bootstrap.task.abort();
         }
-        if let (Some(cluster), Some(node)) = (self.world.cluster.clone(), node(machine))
-            && let Some(node) = cluster.nodes.iter().find(|other| other.name == node)
+
+        if let Some(cluster) = self.context.cluster.clone()
+            && let Some(name) = node_name(joinder_machine)
+            && let Some(node) = cluster.nodes.iter().find(|node| node.name == name)
         {
             cluster.dismiss(node).await?;
-            delete_container(self.world, node).await?;
-            self.world.events.note(format!(
-                "Machine {} was deleted, and {} removed",
-                name(machine),
-                node.name
-            ));
+            delete_container(self.context, node).await?;
+            self.context
+                .events
+                .note(format!("Machine {machine} was deleted, and {name} removed"));
         }
+
+        let remove_finalizers = json!({"metadata": {"finalizers": null}});
         self.management
-            .patch(
-                MACHINE,
-                name(machine),
-                &json!({"metadata": {"finalizers": null}}),
-            )
+            .patch(JOINDER_MACHINE, machine, &remove_finalizers)
             .await
     }
+}
+
+fn object_name(object: &Value) -> &str {
+    object["metadata"]["name"].as_str().unwrap_or_default()
+}
+
+fn is_deleted(object: &Value) -> bool {
+    object["metadata"]["deletionTimestamp"].is_string()
+}
+
+/// `None` until it is provisioned.
+fn node_name(joinder_machine: &Value) -> Option<&str> {
+    let provider_id = joinder_machine["spec"]["providerID"].as_str()?;
+    provider_id.strip_prefix(PROVIDER_ID_PREFIX)
+}
+
+fn conditions(object: &Value) -> Conditions {
+    let mut conditions = Conditions::new();
+    for condition in object["status"]["conditions"]
+        .as_array()
+        .into_iter()
+        .flatten()
+    {
+        let condition_type = condition["type"].as_str().unwrap_or_default();
+        let status = condition["status"].as_str().unwrap_or_default();
+        let reason = condition["reason"].as_str().unwrap_or_default();
+
+        let state = if status == "True" {
+            status.to_owned()
+        } else {
+            format!("{status} ({reason})")
+        };
+        conditions.insert(condition_type.to_owned(), state);
+    }
+    conditions
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// A `KubeadmControlPlane` that has seen its newest version, with this status.
-    fn objects(replicas: u64, [all, available, current]: [u64; 3], machines: usize) -> Objects {
-        let status = json!({"observedGeneration": 2, "replicas": all, "availableReplicas": available, "upToDateReplicas": current, "conditions": []});
+    /// A `KubeadmControlPlane` whose status is current and has these numbers of replicas.
+    fn objects(
+        desired: u64,
+        [existing, available, up_to_date]: [u64; 3],
+        machines: usize,
+    ) -> Objects {
+        let control_plane = json!({
+            "metadata": {"generation": 2},
+            "spec": {"replicas": desired},
+            "status": {
+                "observedGeneration": 2,
+                "replicas": existing,
+                "availableReplicas": available,
+                "upToDateReplicas": up_to_date,
+                "conditions": [],
+            },
+        });
+
         Objects {
             clusters: vec![json!({"metadata": {"name": "one"}})],
-            control_planes: vec![
-                json!({"metadata": {"generation": 2}, "spec": {"replicas": replicas}, "status": status}),
-            ],
+            control_planes: vec![control_plane],
             machines: vec![json!({}); machines],
-            infrastructure: Vec::new(),
+            joinder_machines: Vec::new(),
         }
     }
 
     #[test]
     fn cluster_api_has_finished_when_all_machines_are_available_and_no_other_is_left() {
-        assert_eq!(objects(3, [3, 3, 3], 3).missing(), None);
+        assert_eq!(objects(3, [3, 3, 3], 3).remaining_work(), None);
+
         for (status, machines) in [
             ([3, 2, 3], 3),
             ([3, 3, 2], 3),
@@ -351,14 +462,15 @@ mod tests {
             ([2, 2, 2], 2),
         ] {
             assert!(
-                objects(3, status, machines).missing().is_some(),
+                objects(3, status, machines).remaining_work().is_some(),
                 "{status:?} {machines}"
             );
         }
-        let mut old = objects(3, [3, 3, 3], 3);
-        old.control_planes[0]["metadata"]["generation"] = json!(3);
+
+        let mut outdated = objects(3, [3, 3, 3], 3);
+        outdated.control_planes[0]["metadata"]["generation"] = json!(3);
         assert_eq!(
-            old.missing().as_deref(),
+            outdated.remaining_work().as_deref(),
             Some("3 Machines for 3 replicas, 3 available, 3 up to date")
         );
     }
@@ -368,10 +480,11 @@ mod tests {
         let mut objects = objects(3, [3, 3, 3], 2);
         objects.clusters[0]["metadata"]["deletionTimestamp"] = json!("2026-12-23T00:00:00Z");
         assert_eq!(
-            objects.missing().as_deref(),
+            objects.remaining_work().as_deref(),
             Some("2 Machines of the deleted Cluster are left")
         );
+
         objects.clusters.clear();
-        assert_eq!(objects.missing(), None);
+        assert_eq!(objects.remaining_work(), None);
     }
 }

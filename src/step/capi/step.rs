@@ -7,23 +7,26 @@ use semver::Version;
 use serde::Deserialize;
 use tokio::time::Instant;
 
-use super::management::Management;
-use super::objects::{self, CORE, Wanted, provisioned};
-use super::provider::Provider;
-use crate::cluster::Topology;
+use super::management::{ManagementCluster, ObjectKind};
+use super::objects::{ControlPlaneSettings, cluster_objects, provisioned_status};
+use super::provider::{Progress, Provider};
 use crate::cluster::node::Role;
-use crate::fault::EtcdCall::{MemberAdd, MemberList, MemberPromote, Status};
+use crate::cluster::{Cluster, Topology, TopologyError};
+use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
 use crate::fault::FaultPoints;
 use crate::image::default_versions::CLUSTER_API;
-use crate::step::{Result, RunStep, Shape, StepError, TaskContext, World, create};
+use crate::step::planned_cluster::Stage;
+use crate::step::{
+    ImageNeed, PlannedCluster, Result, RunStep, StepError, TaskContext, World, create, with_prefix,
+};
+use crate::sys::stop::Stop;
 use crate::sys::wait::{Patience, last_seen};
 use crate::workflow::{Findings, Path, Span};
 
-/// How often the objects are read.
-const EVERY: Duration = Duration::from_millis(500);
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time for the last pass, and for saving the logs.
-const LAST: Duration = Duration::from_secs(5);
+const WRAP_UP_TIME: Duration = Duration::from_secs(5);
 
 /// Lets Cluster API's own controllers manage the control planes, with joinder as their infrastructure provider.
 ///
@@ -61,76 +64,43 @@ pub struct Capi {
     pub delete: bool,
 }
 
-impl Capi {
-    /// The version of the managers.
-    pub fn version(&self) -> &str {
-        self.version.as_deref().unwrap_or(CLUSTER_API)
-    }
-
-    fn check_version(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        let running = cluster
-            .managers
-            .get_or_insert_with(|| self.version().to_owned());
-        if self
-            .version
-            .as_ref()
-            .is_some_and(|version| version != running)
-        {
-            findings.wrong_with(
-                at,
-                format!("the managers of this run are {running}"),
-                "use another version in a run of its own",
-            );
-        }
-        if self.version() != "dev"
-            && Version::parse(self.version().trim_start_matches('v')).is_err()
-        {
-            let what = format!("{:?} is not a version of Cluster API", self.version());
-            findings.wrong_with(
-                at,
-                what,
-                format!("write it as in {CLUSTER_API}, or `dev` for a build from a folder"),
-            );
-        }
-    }
-}
-
 impl RunStep for Capi {
     const CHANGES_NODES: bool = true;
 
+    fn image_needs(&self, _: &Topology) -> Vec<ImageNeed<'_>> {
+        vec![ImageNeed::ClusterApi {
+            version: self.version(),
+        }]
+    }
+
     fn describe(&self) -> String {
-        let mut parts = Vec::new();
-        let parallel = if self.parallel {
-            ", with Machines that joinder creates at the same time"
-        } else {
-            ""
-        };
-        parts.extend(
-            self.replicas
-                .map(|replicas| format!("scale to {replicas}{parallel}")),
-        );
-        parts.extend(self.rollout.then(|| {
-            format!(
+        let mut actions = Vec::new();
+        if let Some(replicas) = self.replicas {
+            let parallel = if self.parallel {
+                ", with Machines that joinder creates at the same time"
+            } else {
+                ""
+            };
+            actions.push(format!("scale to {replicas}{parallel}"));
+        }
+        if self.rollout {
+            actions.push(format!(
                 "replace all Machines, maxSurge {}",
-                self.max_surge.unwrap_or(1)
-            )
-        }));
-        parts.extend(
-            self.remediate_after
-                .map(|time| format!("replace Machines that are not Ready for {time}")),
-        );
-        parts.extend(self.delete.then(|| "delete the Cluster".to_owned()));
-        let what = if parts.is_empty() {
-            "wait until all Machines are available".to_owned()
-        } else {
-            parts.join(", ")
-        };
-        let version = self
-            .version
-            .as_ref()
-            .map(|version| format!(" {version}"))
-            .unwrap_or_default();
-        format!("Cluster API{version}: {what}")
+                self.max_surge()
+            ));
+        }
+        if let Some(timeout) = self.remediate_after {
+            actions.push(format!("replace Machines that are not Ready for {timeout}"));
+        }
+        if self.delete {
+            actions.push("delete the Cluster".to_owned());
+        }
+        if actions.is_empty() {
+            actions.push("wait until all Machines are available".to_owned());
+        }
+
+        let version = with_prefix(" ", self.version.as_ref());
+        format!("Cluster API{version}: {}", actions.join(", "))
     }
 
     fn fault_points(&self, _: &Topology) -> Option<FaultPoints> {
@@ -141,200 +111,296 @@ impl RunStep for Capi {
         })
     }
 
-    fn least_time(&self, _: &Shape) -> Duration {
-        self.delay.map(|delay| delay.0).unwrap_or_default()
+    fn min_duration(&self, _: &PlannedCluster) -> Duration {
+        self.provisioning_delay()
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         if cluster.topology.is_etcd_alone() {
             findings.wrong(
-                at,
+                path,
                 "`capi` needs Kubernetes, but this cluster has only etcd",
             );
             return;
         }
-        if !cluster.topology.load_balancer {
-            findings.wrong_with(
-                at,
-                "Cluster API needs an address that no control plane owns",
-                "set `loadBalancer: true` in `cluster`",
-            );
-        }
-        if cluster.initialized && !cluster.managed {
-            findings.wrong_with(
-                at,
-                "the cluster is initialized already",
-                "remove `init`: Cluster API does it",
-            );
-        }
-        if self.parallel && (!cluster.managed || self.replicas.is_none()) {
-            let help =
-                "let an earlier task with `capi` create the first Machine, and set `replicas` here";
-            findings.wrong_with(
-                &at.key("parallel"),
-                "joinder can only add Machines to one that Cluster API has created",
-                help,
-            );
-        }
-        if self.max_surge.is_some_and(|surge| surge > 1) {
-            findings.wrong(
-                &at.key("maxSurge"),
-                "KubeadmControlPlane only accepts 0 and 1",
-            );
-        }
-        self.check_version(&at.key("version"), cluster, findings);
+        self.check_settings(path, cluster, findings);
+        self.check_version(&path.key("version"), cluster, findings);
+
         if self.delete {
-            if !cluster.managed {
-                findings.wrong_with(
-                    &at.key("delete"),
-                    "there is no Cluster object at this point",
-                    "remove this task",
-                );
-            }
-            let others = [
-                ("replicas", self.replicas.is_some()),
-                ("rollout", self.rollout),
-                ("parallel", self.parallel),
-            ];
-            for (key, _) in others.into_iter().filter(|(_, set)| *set) {
-                findings.wrong(
-                    &at.key(key),
-                    format!("`{key}` cannot be combined with `delete`"),
-                );
-            }
-            return cluster.delete();
+            self.check_delete(path, cluster, findings);
+            cluster.record_deletion();
+            return;
         }
-        (cluster.created, cluster.initialized, cluster.managed) = (true, true, true);
+
+        cluster.advance_to(Stage::ManagedByClusterApi);
         if cluster.topology.count(Role::Worker) > 0 {
             findings.wrong_with(
-                at,
+                path,
                 "joinder cannot create workers for Cluster API",
                 "remove `workers` from `cluster`",
             );
         }
-        let all = cluster.topology.count(Role::ControlPlane);
-        let mut machines: Vec<_> = cluster.joined.iter().copied().collect();
-        let count = u8::try_from(machines.len()).unwrap_or(u8::MAX);
-        let wanted = self
-            .replicas
-            .unwrap_or(if count == 0 { all } else { count });
-        if wanted.is_multiple_of(2) {
-            let what = format!(
-                "KubeadmControlPlane refuses {wanted} replicas: with etcd in the control planes, their number must be odd"
+        let replicas = self.planned_replicas(cluster);
+        self.check_replicas(replicas, path, findings);
+        if let Err(error) = self.plan_machines(replicas, cluster) {
+            findings.wrong(&path.key("replicas"), error.to_string());
+        }
+    }
+
+    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+        let began = Instant::now();
+        let cluster = create(context, task.stop).await?;
+        context.watch(&cluster);
+        let management =
+            ManagementCluster::get_or_create(context, self.version(), task.stop).await?;
+        self.write_objects(context, &cluster, &management, task.stop)
+            .await?;
+
+        // The task's timeout also stops this step, a moment later. Ending here first allows to report what is pending.
+        let patience = Patience {
+            limit: task.timeout.saturating_sub(began.elapsed() + WRAP_UP_TIME),
+            every: RECONCILE_INTERVAL,
+            stop: task.stop.soft.clone(),
+        };
+        let mut provider =
+            Provider::new(context, &management, self.provisioning_delay(), task.stop);
+        let progress = last_seen(
+            &patience,
+            async || provider.reconcile().await,
+            |progress| !matches!(progress, Ok(Progress::Pending { .. })),
+        )
+        .await;
+        management.save_logs(context).await;
+
+        match progress? {
+            Progress::Finished => {
+                if !self.delete && management.has_no_objects(ObjectKind::Cluster).await {
+                    return Err(StepError::Failed(format!(
+                        "the Cluster {} was deleted during the step",
+                        cluster.name
+                    )));
+                }
+                Ok(())
+            }
+            Progress::Pending { .. } if task.stop.soft.is_cancelled() => Err(StepError::Stopped),
+            Progress::Pending { reason } => Err(StepError::Failed(format!(
+                "Cluster API did not finish in time; last seen: {reason}"
+            ))),
+        }
+    }
+}
+
+impl Capi {
+    /// The version of the managers.
+    pub fn version(&self) -> &str {
+        self.version.as_deref().unwrap_or(CLUSTER_API)
+    }
+
+    fn max_surge(&self) -> u8 {
+        self.max_surge.unwrap_or(1)
+    }
+
+    fn provisioning_delay(&self) -> Duration {
+        self.delay.map_or(Duration::ZERO, |delay| delay.0)
+    }
+
+    fn check_settings(&self, path: &Path, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
+        if !cluster.topology.load_balancer {
+            findings.wrong_with(
+                path,
+                "Cluster API needs an address that no control plane owns",
+                "set `loadBalancer: true` in `cluster`",
+            );
+        }
+
+        let is_managed = cluster.is_managed_by_cluster_api();
+        if cluster.is_initialized() && !is_managed {
+            findings.wrong_with(
+                path,
+                "the cluster is initialized already",
+                "remove `init`: Cluster API does it",
+            );
+        }
+        if self.parallel && (!is_managed || self.replicas.is_none()) {
+            findings.wrong_with(
+                &path.key("parallel"),
+                "joinder can only add Machines to one that Cluster API has created",
+                "let an earlier task with `capi` create the first Machine, and set `replicas` here",
+            );
+        }
+
+        if self.max_surge() > 1 {
+            findings.wrong(
+                &path.key("maxSurge"),
+                "KubeadmControlPlane only accepts 0 and 1",
+            );
+        }
+    }
+
+    fn check_version(
+        &self,
+        path: &Path,
+        cluster: &mut PlannedCluster,
+        findings: &mut Findings<'_>,
+    ) {
+        let version = self.version();
+        let running = cluster
+            .cluster_api_version
+            .get_or_insert_with(|| version.to_owned());
+        if self.version.is_some() && version != running {
+            findings.wrong_with(
+                path,
+                format!("the managers of this run are {running}"),
+                "use another version in a run of its own",
+            );
+        }
+
+        if version != "dev" && Version::parse(version.trim_start_matches('v')).is_err() {
+            findings.wrong_with(
+                path,
+                format!("{version:?} is not a version of Cluster API"),
+                format!("write it as in {CLUSTER_API}, or `dev` for a build from a folder"),
+            );
+        }
+    }
+
+    fn check_delete(&self, path: &Path, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
+        if !cluster.is_managed_by_cluster_api() {
+            findings.wrong_with(
+                &path.key("delete"),
+                "there is no Cluster object at this point",
+                "remove this task",
+            );
+        }
+
+        for (key, is_set) in [
+            ("replicas", self.replicas.is_some()),
+            ("rollout", self.rollout),
+            ("parallel", self.parallel),
+        ] {
+            if is_set {
+                findings.wrong(
+                    &path.key(key),
+                    format!("`{key}` cannot be combined with `delete`"),
+                );
+            }
+        }
+    }
+
+    fn planned_replicas(&self, cluster: &PlannedCluster) -> u8 {
+        match self.replicas {
+            Some(replicas) => replicas,
+            None if cluster.joined.is_empty() => cluster.topology.count(Role::ControlPlane),
+            None => machine_count(cluster),
+        }
+    }
+
+    fn check_replicas(&self, replicas: u8, path: &Path, findings: &mut Findings<'_>) {
+        if replicas.is_multiple_of(2) {
+            let message = format!(
+                "KubeadmControlPlane refuses {replicas} replicas: with etcd in the control planes, their number must be odd"
             );
             findings.wrong_with(
-                &at.key("replicas"),
-                what,
+                &path.key("replicas"),
+                message,
                 "set `replicas` here, or `controlPlanes` in `cluster`",
             );
         }
-        if self.max_surge == Some(0) && wanted < 3 {
+        if self.max_surge == Some(0) && replicas < 3 {
             findings.wrong(
-                &at.key("maxSurge"),
+                &path.key("maxSurge"),
                 "KubeadmControlPlane only accepts 0 with three or more replicas",
             );
         }
-        // a rollout replaces all, and the oldest leave first
-        let (new, oldest) = if self.rollout {
-            (wanted, count)
+    }
+
+    /// Records which nodes have Machines after the step.
+    fn plan_machines(
+        &self,
+        replicas: u8,
+        cluster: &mut PlannedCluster,
+    ) -> Result<(), TopologyError> {
+        let existing = machine_count(cluster);
+        let surviving = if self.rollout {
+            0
         } else {
-            (wanted.saturating_sub(count), count.saturating_sub(wanted))
+            existing.min(replicas)
         };
+        let added = replicas - surviving;
+        let removed = existing - surviving;
+
         // nodes that no Machine has are used first
-        match cluster.topology.resized(
-            all.max(count.saturating_add(new)),
-            cluster.topology.count(Role::Worker),
-        ) {
-            Ok((topology, _)) => cluster.topology = topology,
-            Err(why) => return findings.wrong(&at.key("replicas"), why.to_string()),
-        }
-        let free = cluster
+        let control_planes = cluster
             .topology
-            .numbered()
-            .into_iter()
-            .filter(|node| node.0 == Role::ControlPlane && !cluster.joined.contains(node));
-        machines.extend(free.take(new.into()).collect::<Vec<_>>());
-        let gone: Vec<_> = machines
-            .drain(..usize::from(oldest).min(machines.len()))
+            .count(Role::ControlPlane)
+            .max(existing.saturating_add(added));
+        (cluster.topology, _) = cluster
+            .topology
+            .resized(control_planes, cluster.topology.count(Role::Worker))?;
+        let all_nodes = cluster.topology.numbered();
+        let free_control_planes = all_nodes
+            .difference(&cluster.joined)
+            .filter(|(role, _)| *role == Role::ControlPlane);
+        let joining: Vec<_> = free_control_planes.take(added.into()).copied().collect();
+
+        // the oldest leave first
+        let leaving: Vec<_> = cluster
+            .joined
+            .iter()
+            .take(removed.into())
+            .copied()
             .collect();
         cluster
             .topology
             .nodes
-            .retain(|node| !gone.contains(&(node.role, node.number())));
-        cluster.joined = machines.into_iter().collect();
-        cluster.tried.extend(cluster.joined.clone());
+            .retain(|node| !leaving.contains(&(node.role, node.number())));
+        cluster.joined.retain(|node| !leaving.contains(node));
+
+        cluster.joined.extend(joining);
+        cluster.tried_to_join.extend(&cluster.joined);
+        Ok(())
     }
 
-    async fn run_alone(&self, world: &mut World, task: &TaskContext<'_>) -> Result<()> {
-        let began = Instant::now();
-        let cluster = create(world, task.stop).await?;
-        world.watch(&cluster);
-        let management = Management::of(world, self.version(), task.stop).await?;
+    /// Tells Cluster API what the step asks for.
+    async fn write_objects(
+        &self,
+        context: &World,
+        cluster: &Cluster,
+        management: &ManagementCluster,
+        stop: &Stop,
+    ) -> Result<()> {
         let replicas = match self.replicas {
             Some(replicas) => replicas,
             None => management
                 .replicas()
                 .await
-                .unwrap_or(world.topology.count(Role::ControlPlane)),
+                .unwrap_or(context.topology.count(Role::ControlPlane)),
         };
+
         if self.delete {
             management
                 .kubectl(&["delete", "cluster", &cluster.name, "--wait=false"])
                 .await?;
-        } else {
-            if self.parallel {
-                management.add_machines(&cluster.name, replicas).await?;
-            }
-            let wanted = Wanted {
-                replicas,
-                max_surge: self.max_surge.unwrap_or(1),
-                rollout: self.rollout,
-                remediate_after: self.remediate_after.map(|time| time.0),
-            };
-            management
-                .apply(&objects::of(world, &cluster, &wanted, task.stop)?)
-                .await?;
-            management
-                .patch("joindercluster", &cluster.name, &provisioned())
-                .await?;
+            return Ok(());
         }
-        let mut provider = Provider::new(
-            world,
-            &management,
-            self.delay.map(|delay| delay.0).unwrap_or_default(),
-            task.stop,
-        );
-        // The task's timeout also stops this step, a moment later. Ending here first allows to report what was seen.
-        let limit = task.timeout.saturating_sub(began.elapsed() + LAST);
-        let patience = Patience {
-            limit,
-            every: EVERY,
-            stop: task.stop.soft.clone(),
+        if self.parallel {
+            management.add_machines(&cluster.name, replicas).await?;
+        }
+
+        let settings = ControlPlaneSettings {
+            replicas,
+            max_surge: self.max_surge(),
+            rollout: self.rollout,
+            remediate_after: self.remediate_after.map(|timeout| timeout.0),
         };
-        let last = last_seen(
-            &patience,
-            async || provider.pass().await,
-            |seen| !matches!(seen, Ok(Some(_))),
-        )
-        .await;
-        management.keep_logs(world).await;
-        match last? {
-            None if !self.delete
-                && management
-                    .list(&format!("{CORE}/clusters"))
-                    .await
-                    .is_ok_and(|all| all.is_empty()) =>
-            {
-                Err(StepError::Failed(format!(
-                    "the Cluster {} was deleted during the step",
-                    cluster.name
-                )))
-            }
-            None => Ok(()),
-            Some(_) if task.stop.soft.is_cancelled() => Err(StepError::Stopped),
-            Some(missing) => Err(StepError::Failed(format!(
-                "Cluster API did not finish in time; last seen: {missing}"
-            ))),
-        }
+        let objects = cluster_objects(context, cluster, &settings, stop)?;
+        management.apply(&objects).await?;
+        management
+            .patch("joindercluster", &cluster.name, &provisioned_status())
+            .await
     }
+}
+
+fn machine_count(cluster: &PlannedCluster) -> u8 {
+    u8::try_from(cluster.joined.len()).unwrap_or(u8::MAX)
 }

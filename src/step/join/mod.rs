@@ -7,5 +7,4 @@ mod staged;
 mod step;
 
 pub(super) use node::Joiner;
-pub(super) use step::these;
 pub use step::{Join, Order, Provision};

@@ -4,31 +4,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
 use crate::cluster::node::{Node, NodeError, Role, path};
 use crate::event::Work;
 use crate::kubeadm::discovery::{Discovery, Known};
 use crate::kubeadm::overrides::DiscoveryMode;
-use crate::kubeadm::{KubeadmError, config, phases};
-use crate::step::{Commands, Result, StepError};
+use crate::kubeadm::{config, phases};
+use crate::step::kubeadm_context::config_error;
+use crate::step::{KubeadmContext, Result, StepError};
 use crate::sys::clock::Stamp;
 use crate::sys::wait::pause;
 use crate::workflow;
 
-/// Reads a file from a control plane. If `may_be_missing`, a missing file counts as empty.
-async fn read(node: &Node, path: &str, may_be_missing: bool) -> Result<Bytes, NodeError> {
-    if may_be_missing {
-        Ok(node.read_if_there(path).await?.unwrap_or_default())
-    } else {
-        node.read(path).await
-    }
-}
-
 /// Shared by all joins of a step.
 pub(in crate::step) struct Joiner {
     cluster: Arc<Cluster>,
-    commands: Commands,
+    kubeadm: KubeadmContext,
     discovery: Discovery,
 }
 
@@ -36,140 +29,135 @@ impl Joiner {
     /// Reads the CA from a control plane whose API server is ready.
     pub(in crate::step) async fn prepare(
         cluster: Arc<Cluster>,
-        commands: Commands,
-        discovery: workflow::Discovery,
+        kubeadm: KubeadmContext,
+        workflow_discovery: workflow::Discovery,
     ) -> Result<Self> {
+        let overrides = &kubeadm.settings.kubeadm_overrides;
+        let mode = overrides.discovery.unwrap_or(match workflow_discovery {
+            workflow::Discovery::File => DiscoveryMode::File,
+            workflow::Discovery::Token => DiscoveryMode::Token,
+        });
+
         // the first one may have been replaced, and joins itself
-        let first = cluster.serving().await.unwrap_or(cluster.first());
-        let early = commands.shared.kubeadm_overrides.allow_no_ca;
-        let ca = read(first, path::CA, early).await?;
-        let discover = commands
-            .shared
-            .kubeadm_overrides
-            .discovery
-            .unwrap_or(match discovery {
-                workflow::Discovery::File => DiscoveryMode::File,
-                workflow::Discovery::Token => DiscoveryMode::Token,
-            });
-        let admin = if discover.wants_admin() {
-            read(first, path::ADMIN_CONF, early).await?
+        let source = cluster.serving().await.unwrap_or(cluster.first());
+        let ca = read_file(source, path::CA, overrides.allow_no_ca).await?;
+        let admin_conf = if mode.wants_admin() {
+            read_file(source, path::ADMIN_CONF, overrides.allow_no_ca).await?
         } else {
             Bytes::new()
         };
-        let admin = String::from_utf8_lossy(&admin);
-        let known = Known {
+
+        let input = Known {
             endpoint: &cluster.endpoint,
-            token: &commands.shared.secrets.token,
+            token: &kubeadm.settings.secrets.token,
             ca: &ca,
-            admin: &admin,
+            admin: &String::from_utf8_lossy(&admin_conf),
         };
-        let discovery = Discovery::of(discover, &known).map_err(|why| KubeadmError::Config {
-            node: first.name.clone(),
-            why,
-        })?;
+        let discovery =
+            Discovery::of(mode, &input).map_err(|reason| config_error(&source.name, reason))?;
         Ok(Self {
             cluster,
-            commands,
+            kubeadm,
             discovery,
         })
     }
 
-    /// Should ordinary work stop?
-    pub(super) fn stopped(&self) -> bool {
-        self.commands.kubeadm.stop.soft.is_cancelled()
-    }
-
-    /// Waits until ordinary work should stop.
-    pub(super) async fn until_stopped(&self) {
-        self.commands.kubeadm.stop.soft.cancelled().await;
+    /// Cancelled when ordinary work should stop.
+    pub(super) fn soft_stop(&self) -> &CancellationToken {
+        &self.kubeadm.runner.stop.soft
     }
 
     /// Joins one node after a delay, unless the step is stopped first.
     pub(super) async fn join_after(&self, delay: Duration, node: &Node) -> Result<()> {
-        let waited = pause(&node.name, delay, &self.commands.kubeadm.stop.soft).await;
-        if waited.is_err() || self.stopped() {
-            Ok(())
-        } else {
-            self.join(node).await
+        let was_interrupted = pause(&node.name, delay, self.soft_stop()).await.is_err();
+        if was_interrupted || self.soft_stop().is_cancelled() {
+            return Ok(());
         }
+        self.join(node).await
     }
 
-    /// Joins one node.
     pub(super) async fn join(&self, node: &Node) -> Result<()> {
         let began = Stamp::now();
-        let document = self.prepare_node(node).await?;
-        let (shared, policy) = (&self.commands.shared, self.commands.policy(node));
-        let local = shared.external_etcd.is_none();
-        for (command, args) in phases::join(
-            shared.kubeadm_overrides.phases,
-            node.role == Role::ControlPlane,
-            policy,
-            local,
-        ) {
-            self.kubeadm(node, command, &document, args).await?;
+        let config = self.prepare_node(node).await?;
+
+        let settings = &self.kubeadm.settings;
+        let is_control_plane = node.role == Role::ControlPlane;
+        let has_stacked_etcd = settings.external_etcd.is_none();
+        let commands = phases::join(
+            settings.kubeadm_overrides.phases,
+            is_control_plane,
+            self.kubeadm.version_rules(node),
+            has_stacked_etcd,
+        );
+        for (command, args) in commands {
+            self.run_kubeadm(node, command, &config, args).await?;
         }
-        self.joined(node, began).await
+
+        self.finish_join(node, began).await
     }
 
     /// Checks that this node's kubeadm supports joining in stages.
-    pub(super) fn stages(&self, node: &Node) -> Result<()> {
-        self.commands
-            .policy(node)
+    pub(super) fn check_supports_stages(&self, node: &Node) -> Result<()> {
+        let rules = self.kubeadm.version_rules(node);
+        rules
             .stages()
-            .map_err(|why| StepError::Failed(format!("order staged: {why}")))
+            .map_err(|reason| StepError::failed("order staged", reason))
     }
 
     /// Runs kubeadm once on a prepared node.
-    pub(super) async fn kubeadm(
+    pub(super) async fn run_kubeadm(
         &self,
         node: &Node,
         command: &str,
-        document: &str,
+        config: &str,
         args: &[&str],
     ) -> Result<()> {
-        Ok(self
-            .commands
-            .kubeadm
-            .run(node, command, document, args)
-            .await?)
+        self.kubeadm.runner.run(node, command, config, args).await?;
+        Ok(())
     }
 
     /// Writes the files that the node needs to find the cluster; returns kubeadm's configuration.
     pub(in crate::step) async fn prepare_node(&self, node: &Node) -> Result<String> {
-        let commands = &self.commands;
-        let control_plane = node.role == Role::ControlPlane;
-        let document = config::join(
-            &commands.shared,
-            commands.policy(node),
+        let is_control_plane = node.role == Role::ControlPlane;
+        let config = config::join(
+            &self.kubeadm.settings,
+            self.kubeadm.version_rules(node),
             &node.name,
             node.address,
-            control_plane,
+            is_control_plane,
             &self.discovery.document,
         )
-        .map_err(|why| KubeadmError::Config {
-            node: node.name.clone(),
-            why,
-        })?;
-        for (path, bytes) in &self.discovery.files {
-            node.write(path, 0o600, bytes).await?;
+        .map_err(|reason| config_error(&node.name, reason))?;
+
+        for (path, contents) in &self.discovery.files {
+            node.write(path, 0o600, contents).await?;
         }
-        Ok(document)
+        Ok(config)
     }
 
     /// Publishes the successful join, adds a control plane to the load balancer, and inspects it.
-    pub(super) async fn joined(&self, node: &Node, began: Stamp) -> Result<()> {
-        let commands = &self.commands;
-        commands
-            .kubeadm
-            .events
-            .worked(Work::Join, &node.name, began);
+    pub(super) async fn finish_join(&self, node: &Node, began: Stamp) -> Result<()> {
+        let kubeadm = &self.kubeadm;
+        kubeadm.runner.events.worked(Work::Join, &node.name, began);
+
         if node.role == Role::ControlPlane {
-            self.cluster.admit(node, &commands.patience()).await?;
-            commands
-                .inspect(&self.cluster, node, Work::Join, began)
+            self.cluster
+                .admit(node, &kubeadm.api_server_wait_options())
+                .await?;
+            kubeadm
+                .inspect_control_plane(&self.cluster, node, Work::Join, began)
                 .await;
         }
-        commands.wait_for_pod_cidr(node).await;
+        kubeadm.wait_for_pod_cidr(node).await;
         Ok(())
+    }
+}
+
+/// If `may_be_missing`, a missing file counts as empty.
+async fn read_file(node: &Node, path: &str, may_be_missing: bool) -> Result<Bytes, NodeError> {
+    if may_be_missing {
+        Ok(node.read_if_there(path).await?.unwrap_or_default())
+    } else {
+        node.read(path).await
     }
 }

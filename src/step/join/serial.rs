@@ -8,8 +8,8 @@ use crate::cluster::node::Node;
 use crate::step::StepError;
 
 /// Joins in the order of the nodes, each after this delay; returns the failures.
-pub(super) async fn run(
-    joiner: &Arc<Joiner>,
+pub(super) async fn join_nodes(
+    joiner: &Joiner,
     nodes: &[Arc<Node>],
     delay: Duration,
 ) -> Vec<StepError> {
@@ -18,7 +18,7 @@ pub(super) async fn run(
         if let Err(failure) = joiner.join_after(delay, node).await {
             failures.push(failure);
         }
-        if joiner.stopped() {
+        if joiner.soft_stop().is_cancelled() {
             break;
         }
     }

@@ -15,91 +15,96 @@ use crate::step::{Result, StepError};
 use crate::sys::clock::Stamp;
 use crate::sys::wait::{FOREVER, Patience, last_seen};
 
-/// How often to check for a promotion; etcd is sampled at the same rate while there is a learner.
-const GLANCE: Duration = Duration::from_millis(50);
+/// etcd is sampled at the same rate while there is a learner.
+const PROMOTION_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Joins all nodes; returns the failures in the order of the nodes.
 ///
 /// # Errors
 /// If this kubeadm has no such phases; no node was changed then.
-pub(super) async fn run(
-    joiner: &Arc<Joiner>,
+pub(super) async fn join_nodes(
+    joiner: &Joiner,
     nodes: &[Arc<Node>],
     observer: Option<&Observer>,
 ) -> Result<Vec<StepError>> {
     for node in nodes.iter().filter(|node| node.role == Role::ControlPlane) {
-        joiner.stages(node)?;
+        joiner.check_supports_stages(node)?;
     }
-    let ticket = Semaphore::new(1);
+
+    let learner_slot = Semaphore::new(1);
     let joins = nodes.iter().map(async |node| match node.role {
-        Role::ControlPlane => control_plane(joiner, node, &ticket, observer).await,
+        Role::ControlPlane => join_control_plane(joiner, node, &learner_slot, observer).await,
         Role::Worker | Role::Etcd => joiner.join(node).await,
     });
-    Ok(join_all(joins)
-        .await
-        .into_iter()
-        .filter_map(Result::err)
-        .collect())
+
+    let results = join_all(joins).await;
+    Ok(results.into_iter().filter_map(Result::err).collect())
 }
 
-async fn control_plane(
+async fn join_control_plane(
     joiner: &Joiner,
     node: &Node,
-    ticket: &Semaphore,
+    learner_slot: &Semaphore,
     observer: Option<&Observer>,
 ) -> Result<()> {
     let began = Stamp::now();
-    let document = joiner.prepare_node(node).await?;
+    let config = joiner.prepare_node(node).await?;
+
+    let before_etcd = ["--skip-phases", SKIPPED_BEFORE_ETCD];
     joiner
-        .kubeadm(
-            node,
-            "join",
-            &document,
-            &["--skip-phases", SKIPPED_BEFORE_ETCD],
-        )
+        .run_kubeadm(node, "join", &config, &before_etcd)
         .await?;
-    let turn = tokio::select! {
-        () = joiner.until_stopped() => return Err(StepError::Stopped),
-        turn = ticket.acquire() => turn,
-    };
-    let since = Stamp::now();
-    let etcd = joiner.kubeadm(node, "join phase etcd-join", &document, &[]);
-    tokio::pin!(etcd);
-    // The learner slot is free once the learner is promoted; the next node need not wait for the rest of the phase.
-    let ended = tokio::select! {
-        ended = &mut etcd => Some(ended),
-        () = promoted(observer, &node.name, since) => None,
-    };
-    drop(turn);
-    match ended {
-        Some(ended) => ended?,
-        None => etcd.await?,
-    }
+
+    run_etcd_phase(joiner, node, &config, learner_slot, observer).await?;
+
+    let after_etcd = ["--skip-phases", SKIPPED_AFTER_ETCD];
     joiner
-        .kubeadm(
-            node,
-            "join",
-            &document,
-            &["--skip-phases", SKIPPED_AFTER_ETCD],
-        )
+        .run_kubeadm(node, "join", &config, &after_etcd)
         .await?;
-    joiner.joined(node, began).await
+    joiner.finish_join(node, began).await
 }
 
-/// Waits until the node's member has been promoted; forever if etcd is not sampled.
-async fn promoted(observer: Option<&Observer>, node: &str, since: Stamp) {
+/// Waits for the learner slot, and runs the phase `etcd-join`.
+async fn run_etcd_phase(
+    joiner: &Joiner,
+    node: &Node,
+    config: &str,
+    learner_slot: &Semaphore,
+    observer: Option<&Observer>,
+) -> Result<()> {
+    let permit = tokio::select! {
+        () = joiner.soft_stop().cancelled() => return Err(StepError::Stopped),
+        permit = learner_slot.acquire() => permit,
+    };
+
+    let began = Stamp::now();
+    let phase = joiner.run_kubeadm(node, "join phase etcd-join", config, &[]);
+    tokio::pin!(phase);
+    tokio::select! {
+        result = &mut phase => return result,
+        () = wait_for_promotion(observer, &node.name, began) => {}
+    }
+
+    // The slot is free once the learner is promoted; the next node need not wait for the rest of the phase.
+    drop(permit);
+    phase.await
+}
+
+/// Waits forever if etcd is not sampled.
+async fn wait_for_promotion(observer: Option<&Observer>, node: &str, since: Stamp) {
     let Some(observer) = observer else {
         return std::future::pending().await;
     };
+
     let patience = Patience {
         limit: FOREVER,
-        every: GLANCE,
+        every: PROMOTION_POLL_INTERVAL,
         stop: CancellationToken::new(),
     };
     last_seen(
         &patience,
         async || observer.promoted(node, since),
-        |promoted| *promoted,
+        |is_promoted| *is_promoted,
     )
     .await;
 }

@@ -6,13 +6,17 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{node, parallel, serial, staged};
+use super::parallel::{self, Jitter};
+use super::{Joiner, serial, staged};
 use crate::cluster::node::Node;
 use crate::cluster::{Cluster, Empty, FIRST, Topology, look_up, select, short};
 use crate::event::Work;
-use crate::fault::EtcdCall::{MemberAdd, MemberList, MemberPromote, Status};
+use crate::fault::EtcdMethod::{MemberAdd, MemberList, MemberPromote, Status};
 use crate::fault::FaultPoints;
-use crate::step::{Commands, Needs, Result, RunStep, Shape, StepError, TaskContext, World};
+use crate::step::{
+    KubeadmContext, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World,
+    with_prefix,
+};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::sys::wait::pause;
@@ -77,204 +81,217 @@ words! {
     }
 }
 
-impl Join {
-    /// The waits for machines: once before all joins, and before each join.
-    fn delays(&self) -> (Duration, Duration) {
-        match self.provision {
-            None => (Duration::ZERO, Duration::ZERO),
-            Some(Provision { delay, up_front }) if up_front || self.order == Order::Staged => {
-                (delay.0, Duration::ZERO)
-            }
-            Some(Provision { delay, .. }) => (Duration::ZERO, delay.0),
-        }
-    }
-}
-
 impl RunStep for Join {
-    fn needs(&self) -> Needs {
-        Needs::OwnControlPlanes
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::UnmanagedKubernetes
     }
 
     fn describe(&self) -> String {
-        let nodes = self
-            .nodes
-            .as_ref()
-            .map_or_else(|| "all nodes but the first".to_owned(), ToString::to_string);
-        let most = self
-            .in_flight
-            .map(|n| format!(", {n} at a time"))
-            .unwrap_or_default();
-        let jitter = self
-            .jitter
-            .map(|jitter| format!(", jitter up to {jitter}"))
-            .unwrap_or_default();
-        let seed = self
-            .seed
-            .map(|seed| format!(", seed {seed}"))
-            .unwrap_or_default();
-        let watched = if self.watch_calls {
+        let nodes = match &self.nodes {
+            Some(selector) => selector.to_string(),
+            None => "all nodes but the first".to_owned(),
+        };
+        let order = self.order.as_str();
+        let in_flight = match self.in_flight {
+            Some(count) => format!(", {count} at a time"),
+            None => String::new(),
+        };
+        let provision = self.provision.map(Provision::describe).unwrap_or_default();
+        let jitter = with_prefix(", jitter up to ", self.jitter);
+        let seed = with_prefix(", seed ", self.seed);
+        let calls = if self.watch_calls {
             ", calls to etcd recorded"
         } else {
             ""
         };
-        let late = match self.provision {
-            None => String::new(),
-            Some(Provision {
-                delay,
-                up_front: true,
-            }) => format!(", all machines arrive after {delay}"),
-            Some(Provision {
-                delay,
-                up_front: false,
-            }) => format!(", each machine takes {delay} to arrive"),
-        };
-        format!(
-            "kubeadm join of {nodes}, {}{most}{late}{jitter}{seed}{watched}",
-            self.order.as_str()
-        )
+
+        format!("kubeadm join of {nodes}, {order}{in_flight}{provision}{jitter}{seed}{calls}")
     }
 
-    fn least_time(&self, cluster: &Shape) -> Duration {
-        let selected = cluster
-            .topology
-            .selected(self.nodes.as_ref().unwrap_or(&Selector::all()));
-        let nodes = selected.nodes.iter().filter(|node| **node != FIRST).count();
-        let in_flight = if self.order == Order::Serial {
-            1
-        } else {
-            self.in_flight.unwrap_or(nodes).max(1)
+    fn min_duration(&self, cluster: &PlannedCluster) -> Duration {
+        let selected = cluster.topology.selected(&self.selector());
+        let node_count = selected.nodes.iter().filter(|node| **node != FIRST).count();
+        let in_flight = match self.order {
+            Order::Serial => 1,
+            Order::Parallel | Order::Staged => self.in_flight.unwrap_or(node_count).max(1),
         };
-        let (before_all, before_each) = self.delays();
-        before_all
-            + before_each
-                .saturating_mul(u32::try_from(nodes.div_ceil(in_flight)).unwrap_or(u32::MAX))
+        let batches = u32::try_from(node_count.div_ceil(in_flight)).unwrap_or(u32::MAX);
+
+        let delays = self.provisioning_delays();
+        delays.before_all + delays.before_each.saturating_mul(batches)
     }
 
-    fn fault_points(&self, nodes: &Topology) -> Option<FaultPoints> {
-        let mut selected = nodes.selected(self.nodes.as_ref().unwrap_or(&Selector::all()));
+    fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
+        let mut selected = topology.selected(&self.selector());
         selected.nodes.remove(&FIRST);
-        let kubeadm_on = (!selected.unknown).then_some(selected.nodes);
+
         Some(FaultPoints {
             calls: &[MemberAdd, MemberList, MemberPromote, Status],
             phases: true,
-            kubeadm_on,
+            kubeadm_on: if selected.unknown {
+                None
+            } else {
+                Some(selected.nodes)
+            },
         })
     }
 
-    fn check(&self, at: &Path, cluster: &mut Shape, findings: &mut Findings<'_>) {
-        let nodes = at.key("nodes");
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        self.check_nodes(&path.key("nodes"), cluster, findings);
+
+        if self.order != Order::Parallel {
+            for (key, is_set) in [
+                ("inFlight", self.in_flight.is_some()),
+                ("jitter", self.jitter.is_some()),
+                ("seed", self.seed.is_some()),
+            ] {
+                if is_set {
+                    findings.wrong(&path.key(key), format!("`{key}` needs `order: parallel`"));
+                }
+            }
+        }
+    }
+
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let cluster = context.cluster()?;
+        let first = cluster.first();
+        let mut nodes = select(&cluster, &self.selector(), self.allow_empty).await?;
+        nodes.retain(|node| node.index != first.index);
+
+        if nodes.is_empty() && !self.allow_empty {
+            return Err(StepError::Failed(format!(
+                "order {}: {} is created by `init`, and there is no other node to join",
+                self.order.as_str(),
+                first.name
+            )));
+        }
+        self.join_nodes(context, &cluster, &nodes, task.stop).await
+    }
+}
+
+/// How long a step waits for its machines.
+#[derive(Default)]
+struct ProvisioningDelays {
+    before_all: Duration,
+    before_each: Duration,
+}
+
+impl Provision {
+    fn describe(self) -> String {
+        if self.up_front {
+            format!(", all machines arrive after {}", self.delay)
+        } else {
+            format!(", each machine takes {} to arrive", self.delay)
+        }
+    }
+}
+
+impl Join {
+    fn selector(&self) -> Selector {
+        self.nodes.clone().unwrap_or_else(Selector::all)
+    }
+
+    fn provisioning_delays(&self) -> ProvisioningDelays {
+        let mut delays = ProvisioningDelays::default();
+        if let Some(Provision { delay, up_front }) = self.provision {
+            if up_front || self.order == Order::Staged {
+                delays.before_all = delay.0;
+            } else {
+                delays.before_each = delay.0;
+            }
+        }
+        delays
+    }
+
+    /// Reports selected nodes that cannot join, and records that the others do.
+    fn check_nodes(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
         let mut selected = match &self.nodes {
             Some(selector) => look_up(
                 selector,
                 &cluster.topology,
                 Empty::Allowed(self.allow_empty),
-                &nodes,
+                path,
                 findings,
             ),
             None => cluster.topology.selected(&Selector::all()),
         };
         if selected.unknown {
             findings.wrong(
-                &nodes,
+                path,
                 "leader, followers and learner are members of etcd already and cannot join",
             );
         }
-        if selected.nodes.remove(&FIRST) && selected.nodes.is_empty() && !self.allow_empty {
+
+        let selects_first = selected.nodes.remove(&FIRST);
+        if selects_first && selected.nodes.is_empty() && !self.allow_empty {
             let help = "select others, or raise `controlPlanes` or `workers` of the cluster";
             findings.wrong_with(
-                &nodes,
+                path,
                 "there is no node that could join: cp1 is created by `init`",
                 help,
             );
         }
-        let again: Vec<String> = selected
+
+        let already_joined: Vec<String> = selected
             .nodes
             .intersection(&cluster.joined)
-            .map(|node| short(*node))
+            .copied()
+            .map(short)
             .collect();
-        if !again.is_empty() {
+        if !already_joined.is_empty() {
+            let message = format!("{} joined in an earlier task", already_joined.join(", "));
             let help = "select nodes that have not joined, or `reset` these before";
-            findings.wrong_with(
-                &nodes,
-                format!("{} joined in an earlier task", again.join(", ")),
-                help,
-            );
+            findings.wrong_with(path, message, help);
         }
-        cluster.join(&selected.nodes);
-        if self.order != Order::Parallel {
-            let ignored = [
-                ("inFlight", self.in_flight.is_some()),
-                ("jitter", self.jitter.is_some()),
-                ("seed", self.seed.is_some()),
-            ];
-            for (key, _) in ignored.into_iter().filter(|(_, there)| *there) {
-                findings.wrong(&at.key(key), format!("`{key}` needs `order: parallel`"));
+
+        cluster.record_joins(&selected.nodes);
+    }
+
+    /// Joins exactly these nodes, whatever the step selects.
+    pub(in crate::step) async fn join_nodes(
+        &self,
+        context: &World,
+        cluster: &Arc<Cluster>,
+        nodes: &[Arc<Node>],
+        stop: &Stop,
+    ) -> Result<()> {
+        let kubeadm = KubeadmContext::new(context, cluster, stop)?;
+        let joiner = Joiner::prepare(cluster.clone(), kubeadm, context.topology.discovery).await?;
+        let joiner = Arc::new(joiner);
+
+        let began = Stamp::now();
+        let delays = self.provisioning_delays();
+        if !delays.before_all.is_zero() {
+            pause("the machines", delays.before_all, &stop.soft).await?;
+        }
+
+        let failures = match self.order {
+            Order::Serial => serial::join_nodes(&joiner, nodes, delays.before_each).await,
+            Order::Parallel => {
+                let jitter = self.seed_jitter(context);
+                parallel::join_nodes(&joiner, nodes, self.in_flight, delays.before_each, jitter)
+                    .await
             }
+            Order::Staged => staged::join_nodes(&joiner, nodes, context.observer.as_ref()).await?,
+        };
+        context.events.worked(Work::Joins, &cluster.name, began);
+
+        if failures.is_empty() {
+            Ok(())
+        } else {
+            Err(StepError::Joins {
+                failures,
+                node_count: nodes.len(),
+            })
         }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let cluster = world.cluster()?;
-        let first = cluster.first().index;
-        let selected = select(
-            &cluster,
-            self.nodes.as_ref().unwrap_or(&Selector::all()),
-            self.allow_empty,
-        )
-        .await?;
-        let nodes: Vec<Arc<Node>> = selected
-            .into_iter()
-            .filter(|node| node.index != first)
-            .collect();
-        if nodes.is_empty() && !self.allow_empty {
-            let (order, first) = (self.order.as_str(), &cluster.first().name);
-            return Err(StepError::Failed(format!(
-                "order {order}: {first} is created by `init`, and there is no other node to join"
-            )));
-        }
-        these(world, &cluster, &nodes, self, task.stop).await
-    }
-}
+    /// Also publishes the seed, so that the run can be repeated.
+    fn seed_jitter(&self, context: &World) -> Option<Jitter> {
+        let max = self.jitter?;
+        let seed = self.seed.unwrap_or(context.seed);
 
-/// Joins exactly these nodes.
-pub(in crate::step) async fn these(
-    world: &World,
-    cluster: &Arc<Cluster>,
-    nodes: &[Arc<Node>],
-    join: &Join,
-    stop: &Stop,
-) -> Result<()> {
-    let commands = Commands::of(world, cluster, stop)?;
-    let joiner =
-        Arc::new(node::Joiner::prepare(cluster.clone(), commands, world.topology.discovery).await?);
-    let began = Stamp::now();
-    let of = nodes.len();
-    let (before_all, before_each) = join.delays();
-    if !before_all.is_zero() {
-        pause("the machines", before_all, &stop.soft).await?;
-    }
-    let failures = match join.order {
-        Order::Serial => serial::run(&joiner, nodes, before_each).await,
-        Order::Parallel => {
-            let jitter = join
-                .jitter
-                .map(|most| (most.0, join.seed.unwrap_or(world.seed)));
-            parallel::run(
-                &joiner,
-                nodes,
-                join.in_flight,
-                before_each,
-                jitter,
-                &world.events,
-            )
-            .await
-        }
-        Order::Staged => staged::run(&joiner, nodes, world.observer.as_ref()).await?,
-    };
-    world.events.worked(Work::Joins, &cluster.name, began);
-    if failures.is_empty() {
-        Ok(())
-    } else {
-        Err(StepError::Joins { failures, of })
+        context.events.note(format!("jitter: seed {seed}"));
+        Some(Jitter::new(max.0, seed))
     }
 }

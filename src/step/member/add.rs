@@ -5,11 +5,11 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::retry;
+use super::request::{ChangeRequest, choose_node_to_ask, members};
 use crate::agent::MemberChange;
 use crate::cluster::{only, peer_url};
 use crate::event::Member;
-use crate::step::{Result, World};
+use crate::step::{Result, World, with_prefix};
 use crate::sys::stop::Stop;
 use crate::sys::words;
 use crate::workflow::{Selector, Span};
@@ -41,46 +41,61 @@ words! {
     }
 }
 
-/// Adds a node, and keeps the returned member list, because its etcd needs that to start.
-///
-/// # Errors
-/// etcd's error.
-pub(super) async fn add(world: &World, add: &AddMember, stop: &Stop) -> Result<()> {
-    let cluster = world.cluster()?;
-    let node = only(&cluster, &add.node).await?;
-    let via = retry::via(&cluster, add.via.as_ref(), None).await?;
-    let peer_url = peer_url(node.address);
-    let kind = add.kind.as_str();
-    let change = MemberChange::Add {
-        peer_url: peer_url.clone(),
-        learner: add.kind == MemberKind::Learner,
-    };
-    let what = format!("add {} as a {kind} via {}", node.name, via.name);
-    let is_own = |member: &Member| member.peer_urls.contains(&peer_url);
-    let within = add.within.map_or(Duration::ZERO, |within| within.0);
-    let before = match retry::members(&via).await {
-        Ok(before) => Some(before),
-        Err(_) => retry::members(&via).await.ok(),
-    };
-    let members = retry::change(&via, &what, &change, within, before.as_deref(), stop).await?;
-    // Other members without a name may keep it empty, but must be in the list (kubernetes/kubeadm#2005).
-    let name = |member: &Member| match () {
-        () if is_own(member) => node.name.clone(),
-        () if member.started() => member.name.clone(),
-        () => member.id.to_string(),
-    };
-    let list = members
-        .iter()
-        .flat_map(|member| {
-            member
-                .peer_urls
-                .iter()
-                .map(move |url| format!("{}={url}", name(member)))
-        })
-        .collect();
-    cluster.begin_member(&node.name, list, false);
-    world
-        .events
-        .note(format!("added {} as a {kind} via {}", node.name, via.name));
-    Ok(())
+impl AddMember {
+    pub(super) fn describe(&self) -> String {
+        let within = with_prefix(", within ", self.within);
+        format!("add {} as a {}{within}", self.node, self.kind.as_str())
+    }
+
+    /// Adds the node, and keeps the returned member list, because its etcd needs that to start.
+    pub(super) async fn run(&self, context: &World, stop: &Stop) -> Result<()> {
+        let cluster = context.cluster()?;
+        let node = only(&cluster, &self.node).await?;
+        let via = choose_node_to_ask(&cluster, self.via.as_ref(), None).await?;
+
+        let members_before = match members(&via).await {
+            Ok(members) => Some(members),
+            // one more attempt: without the list, a lost answer cannot be told from a refusal
+            Err(_) => members(&via).await.ok(),
+        };
+
+        let url = peer_url(node.address);
+        let addition = format!("{} as a {} via {}", node.name, self.kind.as_str(), via.name);
+        let request = ChangeRequest {
+            via: &via,
+            description: format!("add {addition}"),
+            change: MemberChange::Add {
+                peer_url: url.clone(),
+                learner: self.kind == MemberKind::Learner,
+            },
+            retry_for: self.within.map_or(Duration::ZERO, |within| within.0),
+            members_before: members_before.as_deref(),
+        };
+        let members_after = request.send(stop).await?;
+
+        let initial_cluster = initial_cluster(&members_after, &node.name, &url);
+        cluster.begin_member(&node.name, initial_cluster, false);
+        context.events.note(format!("added {addition}"));
+        Ok(())
+    }
+}
+
+/// The entries of `--initial-cluster` for the new member with this name and peer URL.
+fn initial_cluster(members: &[Member], new_name: &str, new_url: &str) -> Vec<String> {
+    let mut entries = Vec::new();
+    for member in members {
+        let name = if member.peer_urls.iter().any(|url| url == new_url) {
+            new_name.to_owned()
+        } else if member.started() {
+            member.name.clone()
+        } else {
+            // Other members without a name may keep it empty, but must be in the list (kubernetes/kubeadm#2005).
+            member.id.to_string()
+        };
+
+        for url in &member.peer_urls {
+            entries.push(format!("{name}={url}"));
+        }
+    }
+    entries
 }

@@ -1,23 +1,25 @@
 //! `member: {promote: …}`, `{remove: …}` and `{update: …}`: changes an existing member.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::retry;
+use super::request::{ChangeRequest, choose_node_to_ask, members};
 use crate::agent::MemberChange;
+use crate::cluster::node::Node;
 use crate::cluster::{only, peer_url};
 use crate::event::MemberId;
-use crate::step::{Result, StepError, World};
+use crate::step::{Result, StepError, World, with_prefix};
 use crate::sys::clock::{Stamp, human};
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Patience, last_seen};
 use crate::workflow::{Selector, Span};
 
 /// While there is a learner, members are sampled every 50 ms, but less often on a busy machine.
-const SEEN: Duration = Duration::from_secs(3);
-const GLANCE: Duration = Duration::from_millis(20);
+const PROMOTION_SAMPLE_TIMEOUT: Duration = Duration::from_secs(3);
+const PROMOTION_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A member that is promoted or removed.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -43,111 +45,130 @@ pub struct UpdateMember {
     pub via: Option<Selector>,
 }
 
-/// Promotes a learner to a voter.
-///
-/// # Errors
-/// etcd's error.
-pub(super) async fn promote(world: &World, promote: &ChangeMember, stop: &Stop) -> Result<()> {
-    let words = ("promote", "is promoted");
-    let began = Stamp::now();
-    let node = one(
-        world,
-        promote,
-        words,
-        |id| MemberChange::Promote { id },
-        stop,
-    )
-    .await?;
-    // expectations use samples, so wait until one shows the promotion
-    if let Some(observer) = &world.observer {
-        let patience = Patience {
-            limit: SEEN,
-            every: GLANCE,
-            stop: stop.soft.clone(),
-        };
-        last_seen(
-            &patience,
-            async || observer.promoted(&node, began),
-            |promoted| *promoted,
-        )
-        .await;
+#[derive(Clone, Copy)]
+enum Operation<'a> {
+    Promote,
+    Remove,
+    Update { peer_url: &'a str },
+}
+
+impl Operation<'_> {
+    fn verb(self) -> &'static str {
+        match self {
+            Self::Promote => "promote",
+            Self::Remove => "remove",
+            Self::Update { .. } => "update",
+        }
     }
-    Ok(())
+
+    /// Follows the node's name in the note after a success.
+    fn outcome(self) -> &'static str {
+        match self {
+            Self::Promote => "is promoted",
+            Self::Remove => "is removed",
+            Self::Update { .. } => "has another peer URL",
+        }
+    }
+
+    fn for_member(self, id: MemberId) -> MemberChange {
+        match self {
+            Self::Promote => MemberChange::Promote { id },
+            Self::Remove => MemberChange::Remove { id },
+            Self::Update { peer_url } => MemberChange::Update {
+                id,
+                peer_url: peer_url.to_owned(),
+            },
+        }
+    }
 }
 
-/// Removes a member from the list.
-///
-/// # Errors
-/// etcd's error.
-pub(super) async fn remove(world: &World, remove: &ChangeMember, stop: &Stop) -> Result<()> {
-    let words = ("remove", "is removed");
-    one(world, remove, words, |id| MemberChange::Remove { id }, stop)
-        .await
-        .map(drop)
+impl UpdateMember {
+    pub(super) async fn run(&self, context: &World, stop: &Stop) -> Result<()> {
+        let member = ChangeMember {
+            node: self.node.clone(),
+            via: self.via.clone(),
+            within: None,
+        };
+        let operation = Operation::Update {
+            peer_url: &self.peer_url,
+        };
+
+        member.apply(operation, context, stop).await?;
+        Ok(())
+    }
 }
 
-/// Changes a peer URL in the list.
-///
-/// # Errors
-/// etcd's error.
-pub(super) async fn update(world: &World, update: &UpdateMember, stop: &Stop) -> Result<()> {
-    let change = |id| MemberChange::Update {
-        id,
-        peer_url: update.peer_url.clone(),
-    };
-    let member = ChangeMember {
-        node: update.node.clone(),
-        via: update.via.clone(),
-        within: None,
-    };
-    one(
-        world,
-        &member,
-        ("update", "has another peer URL"),
-        change,
-        stop,
-    )
-    .await
-    .map(drop)
-}
+impl ChangeMember {
+    /// What follows the verb in the step's description.
+    pub(super) fn describe(&self) -> String {
+        format!("{}{}", self.node, with_prefix(", within ", self.within))
+    }
 
-/// Makes a change; returns the node's name.
-async fn one(
-    world: &World,
-    wanted: &ChangeMember,
-    (verb, done): (&str, &str),
-    change: impl Fn(MemberId) -> MemberChange,
-    stop: &Stop,
-) -> Result<String> {
-    let cluster = world.cluster()?;
-    let node = only(&cluster, &wanted.node).await?;
-    let via = retry::via(&cluster, wanted.via.as_ref(), Some(&node)).await?;
-    let what = format!("{verb} {} via {}", node.name, via.name);
-    let failed = |why: String| StepError::Failed(format!("{what}: {why}"));
-    let url = peer_url(node.address);
-    let members = retry::members(&via).await.map_err(failed)?;
-    // also by URL, because a member that has not started has no name
-    let member = members
-        .iter()
-        .find(|member| member.name == node.name || member.peer_urls.contains(&url));
-    let id = member
-        .map(|member| member.id)
-        .ok_or_else(|| failed("it is not in the member list".into()))?;
-    let began = Stamp::now();
-    retry::change(
-        &via,
-        &what,
-        &change(id),
-        wanted.within.map_or(Duration::ZERO, |within| within.0),
-        Some(&members),
-        stop,
-    )
-    .await?;
-    world.events.note(format!(
-        "{} {done} via {} in {}",
-        node.name,
-        via.name,
-        human(Stamp::now().since(began))
-    ));
-    Ok(node.name.clone())
+    pub(super) async fn promote(&self, context: &World, stop: &Stop) -> Result<()> {
+        let began = Stamp::now();
+        let node = self.apply(Operation::Promote, context, stop).await?;
+
+        // expectations use samples, so wait until one shows the promotion
+        if let Some(observer) = &context.observer {
+            let patience = Patience {
+                limit: PROMOTION_SAMPLE_TIMEOUT,
+                every: PROMOTION_POLL_INTERVAL,
+                stop: stop.soft.clone(),
+            };
+            last_seen(
+                &patience,
+                async || observer.promoted(&node.name, began),
+                |is_promoted| *is_promoted,
+            )
+            .await;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn remove(&self, context: &World, stop: &Stop) -> Result<()> {
+        self.apply(Operation::Remove, context, stop).await?;
+        Ok(())
+    }
+
+    /// Returns the node whose member was changed.
+    async fn apply(
+        &self,
+        operation: Operation<'_>,
+        context: &World,
+        stop: &Stop,
+    ) -> Result<Arc<Node>> {
+        let cluster = context.cluster()?;
+        let node = only(&cluster, &self.node).await?;
+        let via = choose_node_to_ask(&cluster, self.via.as_ref(), Some(&node)).await?;
+        let description = format!("{} {} via {}", operation.verb(), node.name, via.name);
+
+        let members = members(&via)
+            .await
+            .map_err(|error| StepError::failed(&description, error))?;
+        // also by URL, because a member that has not started has no name
+        let url = peer_url(node.address);
+        let member = members
+            .iter()
+            .find(|member| member.name == node.name || member.peer_urls.contains(&url))
+            .ok_or_else(|| StepError::failed(&description, "it is not in the member list"))?;
+
+        let began = Stamp::now();
+        let request = ChangeRequest {
+            via: &via,
+            description,
+            change: operation.for_member(member.id),
+            retry_for: self.within.map_or(Duration::ZERO, |within| within.0),
+            members_before: Some(&members),
+        };
+        request.send(stop).await?;
+
+        let elapsed = human(Stamp::now().since(began));
+        context.events.note(format!(
+            "{} {} via {} in {elapsed}",
+            node.name,
+            operation.outcome(),
+            via.name
+        ));
+        Ok(node)
+    }
 }

@@ -9,44 +9,52 @@ use crate::step::{Result, StepError, World};
 const ROLE: &str = "etcd-program";
 
 /// Replaces the etcd binary in a node whose etcd is stopped. Its data is kept.
-///
-/// # Errors
-/// [`StepError::Failed`] with the reason.
-pub(in crate::step) async fn replace(world: &World, node: &Node, version: &str) -> Result<()> {
-    let failed =
-        |why: String| StepError::Failed(format!("put etcd {version} into {}: {why}", node.name));
-    let image = world
-        .images
-        .more_etcd
-        .get(version)
-        .ok_or_else(|| failed("no image for this version".into()))?;
-    let tar = taken_out(world, &format!("{}-{version}", node.name), image)
+pub(in crate::step) async fn replace_etcd_binary(
+    context: &World,
+    node: &Node,
+    version: &str,
+) -> Result<()> {
+    let action = format!("put etcd {version} into {}", node.name);
+    let Some(image) = context.images.more_etcd.get(version) else {
+        return Err(StepError::failed(&action, "no image for this version"));
+    };
+
+    let container = format!("{}-{version}", node.name);
+    let tar = archive_etcd_binary(context, &container, image)
         .await
-        .map_err(|e| failed(e.to_string()))?;
-    let program = only_file(&tar).map_err(|e| failed(e.to_string()))?;
-    node.write(path::ETCD_PROGRAM, 0o755, &program).await?;
-    world
+        .map_err(|error| StepError::failed(&action, error))?;
+    let binary = only_file(&tar).map_err(|error| StepError::failed(&action, error))?;
+
+    node.write(path::ETCD_PROGRAM, 0o755, &binary).await?;
+    context
         .events
         .note(format!("etcd of {} is now version {version}", node.name));
     Ok(())
 }
 
-/// The engine can only read files from containers, so a labelled one is created for a moment.
-async fn taken_out(world: &World, name: &str, image: &str) -> Result<Vec<u8>, RuntimeError> {
-    let labels = label::with_role(
-        label::common(&world.run, &world.topology.name, world.lifetime),
-        ROLE,
-    );
+/// Returns a tar archive with the image's etcd. The engine can only read files from containers, so a labelled one is created for a moment.
+async fn archive_etcd_binary(
+    context: &World,
+    container: &str,
+    image: &str,
+) -> Result<Vec<u8>, RuntimeError> {
+    let labels = label::common(&context.run, &context.topology.name, context.lifetime);
     let spec = ContainerSpec {
-        name: name.to_owned(),
+        name: container.to_owned(),
         image: image.to_owned(),
-        labels,
+        labels: label::with_role(labels, ROLE),
         cmd: vec![path::ETCD_PROGRAM.into()],
         ..ContainerSpec::default()
     };
-    world.runtime.create(&spec).await?;
+    context.runtime.create(&spec).await?;
+
     let mut tar = Vec::new();
-    let got = world.runtime.get(name, path::ETCD_PROGRAM, &mut tar).await;
-    world.runtime.remove(name).await?;
-    got.map(|()| tar)
+    let read_result = context
+        .runtime
+        .get(container, path::ETCD_PROGRAM, &mut tar)
+        .await;
+    context.runtime.remove(container).await?;
+
+    read_result?;
+    Ok(tar)
 }

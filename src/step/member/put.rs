@@ -5,14 +5,14 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::retry;
+use super::request::{choose_node_to_ask, send_request};
 use crate::agent::Call;
 use crate::step::{Result, World};
 use crate::sys::clock::{Stamp, human};
 use crate::workflow::{Selector, Size};
 
 /// Slow disks take a few hundred entries per second. The task's own limit applies as well.
-const LIMIT: Duration = Duration::from_hours(1);
+const PUT_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Writes entries, one request each.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -21,43 +21,36 @@ pub struct PutEntries {
     /// The number of entries. Their keys start with `joinder/fill/`.
     pub entries: u32,
     /// The size of each value.
-    #[serde(default = "kibibyte")]
+    #[serde(default = "default_size")]
     pub size: Size,
     /// The node whose member receives the requests. Default: the first voter that answers.
     pub via: Option<Selector>,
 }
 
-fn kibibyte() -> Size {
+fn default_size() -> Size {
     Size(1 << 10)
 }
 
-/// Writes entries through one member.
-///
-/// # Errors
-/// etcd's error.
-pub(super) async fn put(world: &World, put: &PutEntries) -> Result<()> {
-    let cluster = world.cluster()?;
-    let via = retry::via(&cluster, put.via.as_ref(), None).await?;
-    let size = usize::try_from(put.size.0).unwrap_or(usize::MAX);
-    let began = Stamp::now();
-    let what = format!("put {} entries via {}", put.entries, via.name);
-    retry::ask(
-        &via,
-        &what,
-        Call::Put {
+impl PutEntries {
+    pub(super) async fn run(&self, context: &World) -> Result<()> {
+        let cluster = context.cluster()?;
+        let via = choose_node_to_ask(&cluster, self.via.as_ref(), None).await?;
+        let entries_via = format!("{} entries via {}", self.entries, via.name);
+
+        let began = Stamp::now();
+        let request = Call::Put {
             etcd: via.etcd(),
-            entries: put.entries,
-            size,
-        },
-        LIMIT,
-    )
-    .await
-    .map_err(|(error, _)| error)?;
-    world.events.note(format!(
-        "wrote {} entries via {} in {}",
-        put.entries,
-        via.name,
-        human(Stamp::now().since(began))
-    ));
-    Ok(())
+            entries: self.entries,
+            size: usize::try_from(self.size.0).unwrap_or(usize::MAX),
+        };
+        send_request(&via, &format!("put {entries_via}"), request, PUT_TIMEOUT)
+            .await
+            .map_err(|failure| failure.error)?;
+
+        let elapsed = human(Stamp::now().since(began));
+        context
+            .events
+            .note(format!("wrote {entries_via} in {elapsed}"));
+        Ok(())
+    }
 }

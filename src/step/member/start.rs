@@ -7,25 +7,35 @@ use futures_util::future::try_join_all;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{etcd_binary, retry};
+use super::etcd_binary::replace_etcd_binary;
+use super::request::members;
 use crate::agent::{AgentError, Call};
 use crate::cluster::node::{Node, path};
 use crate::cluster::{Cluster, only, peer_url, status};
-use crate::event::{Event, Member, MemberId, NodeChange, Work};
-use crate::step::{Result, StepError, World};
+use crate::event::{Member, NodeChange, Work};
+use crate::step::condition::{check_knows_leader, to_attempt};
+use crate::step::{NotYet, Result, StepError, World, with_prefix};
 use crate::sys::clock::{Stamp, human};
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Attempt, Patience, pause, wait};
 use crate::sys::words;
 use crate::workflow::{Selector, Span};
 
-/// Time limit of one call.
-const ASK: Duration = Duration::from_secs(5);
-/// Time between two samples.
-const EVERY: Duration = Duration::from_millis(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Time limit for founding members and restarts: longer than an election and the publish timeout together.
-const LIMIT: Duration = Duration::from_mins(1);
-const ETCD: &str = "etcd";
+const START_TIMEOUT: Duration = Duration::from_mins(1);
+/// How many lines of etcd's log an error shows.
+const LOG_TAIL_LINES: usize = 5;
+/// How Go begins its messages about an invalid flag or a panic.
+const FATAL_PREFIXES: [&str; 6] = [
+    "flag provided but not defined",
+    "bad flag syntax",
+    "invalid value ",
+    "invalid boolean value ",
+    "flag needs an argument",
+    "panic: ",
+];
 
 /// A node whose etcd is started.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -59,267 +69,263 @@ words! {
     }
 }
 
+impl StartMember {
+    pub(super) fn describe(&self) -> String {
+        let delay = match self.delay {
+            Some(delay) => format!("after {delay} "),
+            None => String::new(),
+        };
+        let within = with_prefix(", within ", self.within);
+        format!(
+            "{delay}start etcd of {} until {}{within}",
+            self.node,
+            self.until.as_str()
+        )
+    }
+
+    pub(super) async fn run(
+        &self,
+        context: &World,
+        task_timeout: Duration,
+        stop: &Stop,
+    ) -> Result<()> {
+        let cluster = context.cluster()?;
+        let node = only(&cluster, &self.node).await?;
+        if let Some(delay) = self.delay {
+            pause(format!("delay of {delay}"), delay.0, &stop.soft).await?;
+        }
+        if let Some(version) = &self.version {
+            replace_etcd_binary(context, &node, version).await?;
+        }
+
+        let began = Stamp::now();
+        let limit = self.within.map_or(task_timeout, |within| within.0);
+        spawn_etcd(context, &cluster, &node).await?;
+        wait_for_state(&cluster, &node, self.until, limit, stop).await?;
+
+        let elapsed = human(Stamp::now().since(began));
+        context.events.note(format!(
+            "etcd of {} is {} {elapsed} after its start",
+            node.name,
+            self.until.as_str()
+        ));
+        Ok(())
+    }
+}
+
 /// Starts the founding members in parallel, and waits until each knows a leader.
-///
-/// # Errors
-/// [`StepError::Wait`] with the last lines of etcd's log.
-pub(in crate::step) async fn found(
-    world: &World,
-    cluster: &Arc<Cluster>,
+pub(in crate::step) async fn start_founding_members(
+    context: &World,
+    cluster: &Cluster,
     stop: &Stop,
 ) -> Result<()> {
     let began = Stamp::now();
-    let count = world
+    let count = context
         .topology
         .etcd
         .as_ref()
         .map_or(0, |etcd| usize::from(etcd.members));
-    let nodes: Vec<&Arc<Node>> = cluster.with_member().take(count).collect();
-    let list: Vec<String> = nodes
+    let founders: Vec<&Arc<Node>> = cluster.with_member().take(count).collect();
+
+    let initial_cluster: Vec<String> = founders
         .iter()
         .map(|node| format!("{}={}", node.name, peer_url(node.address)))
         .collect();
-    for node in &nodes {
-        cluster.begin_member(&node.name, list.clone(), true);
+    for node in &founders {
+        cluster.begin_member(&node.name, initial_cluster.clone(), true);
     }
-    try_join_all(nodes.iter().map(|node| launch(world, cluster, node))).await?;
+
     try_join_all(
-        nodes
+        founders
             .iter()
-            .map(|node| until(cluster, node, Running::Serving, LIMIT, stop)),
+            .map(|node| spawn_etcd(context, cluster, node)),
     )
     .await?;
-    world.events.worked(Work::Init, &cluster.name, began);
+    let waits = founders
+        .iter()
+        .map(|node| wait_for_state(cluster, node, Running::Serving, START_TIMEOUT, stop));
+    try_join_all(waits).await?;
+
+    context.events.worked(Work::Init, &cluster.name, began);
     Ok(())
 }
 
-/// Starts a node's etcd.
-///
-/// # Errors
-/// [`StepError::Failed`] if it was never added or is already running; [`StepError::Wait`] with the last lines of its log.
-pub(super) async fn start(
-    world: &World,
-    start: &StartMember,
-    limit: Duration,
+/// Starts a node's stopped etcd with the same settings, and waits until it serves clients.
+pub(in crate::step) async fn start_etcd_again(
+    context: &World,
+    node: &Node,
     stop: &Stop,
 ) -> Result<()> {
-    let cluster = world.cluster()?;
-    let node = only(&cluster, &start.node).await?;
-    if let Some(delay) = start.delay {
-        pause(format!("delay of {delay}"), delay.0, &stop.soft).await?;
-    }
-    if let Some(version) = &start.version {
-        etcd_binary::replace(world, &node, version).await?;
-    }
-    let began = Stamp::now();
-    launch(world, &cluster, &node).await?;
-    until(
-        &cluster,
-        &node,
-        start.until,
-        start.within.map_or(limit, |within| within.0),
-        stop,
-    )
-    .await?;
-    world.events.note(format!(
-        "etcd of {} is {} {} after its start",
-        node.name,
-        start.until.as_str(),
-        human(Stamp::now().since(began))
-    ));
-    Ok(())
+    let cluster = context.cluster()?;
+    spawn_etcd(context, &cluster, node).await?;
+    wait_for_state(&cluster, node, Running::Serving, START_TIMEOUT, stop).await
 }
 
-/// Restarts a node's etcd with the same settings, and waits until it serves clients.
-///
-/// # Errors
-/// As [`start`].
-pub(in crate::step) async fn again(world: &World, node: &Node, stop: &Stop) -> Result<()> {
-    let cluster = world.cluster()?;
-    launch(world, &cluster, node).await?;
-    until(&cluster, node, Running::Serving, LIMIT, stop).await
-}
-
-async fn launch(world: &World, cluster: &Cluster, node: &Node) -> Result<()> {
-    let failed = |why: &str| StepError::Failed(format!("start etcd of {}: {why}", node.name));
-    let etcd = world
-        .topology
-        .etcd
-        .as_ref()
-        .ok_or_else(|| failed("this cluster has Kubernetes"))?;
-    let start = cluster
-        .start_of(&node.name)
-        .ok_or_else(|| failed("it was never added to the member list"))?;
-    if node
-        .agent()
-        .ask(
-            Call::Runs {
-                program: ETCD.into(),
-            },
-            ASK,
-        )
-        .await
-        .is_ok()
-    {
-        return Err(failed("it is already running"));
+async fn spawn_etcd(context: &World, cluster: &Cluster, node: &Node) -> Result<()> {
+    let action = format!("start etcd of {}", node.name);
+    let Some(settings) = &context.topology.etcd else {
+        return Err(StepError::failed(action, "this cluster has Kubernetes"));
+    };
+    let Some(initial_members) = cluster.start_of(&node.name) else {
+        return Err(StepError::failed(
+            action,
+            "it was never added to the member list",
+        ));
+    };
+    if check_etcd_runs(node).await.is_ok() {
+        return Err(StepError::failed(action, "it is already running"));
     }
-    let spawn = Call::Spawn {
-        argv: etcd.argv(&node.name, node.address, &start),
-        env: etcd.env.clone(),
+
+    let request = Call::Spawn {
+        argv: settings.argv(&node.name, node.address, &initial_members),
+        env: settings.env.clone(),
         log: path::ETCD_LOG.into(),
     };
     node.agent()
-        .ask(spawn, ASK)
+        .ask(request, REQUEST_TIMEOUT)
         .await
-        .map_err(|e| failed(&e.to_string()))?;
-    world.events.publish(Event::NodeChanged {
-        node: node.name.clone(),
-        change: NodeChange::EtcdStarted,
-    });
+        .map_err(|error| StepError::failed(action, error))?;
+
+    context.publish_node_change(node, NodeChange::EtcdStarted);
     Ok(())
 }
 
-/// Waits until a node's etcd reaches a state, or has ended.
-async fn until(
+async fn check_etcd_runs(node: &Node) -> Result<(), AgentError> {
+    let request = Call::Runs {
+        program: "etcd".into(),
+    };
+    node.agent().ask(request, REQUEST_TIMEOUT).await?;
+    Ok(())
+}
+
+/// Waits until a node's etcd reaches a state. Fails at once if it has ended, with the last lines of its log.
+async fn wait_for_state(
     cluster: &Cluster,
     node: &Node,
     state: Running,
     limit: Duration,
     stop: &Stop,
 ) -> Result<()> {
+    let condition = format!("etcd of {} {}", node.name, state.as_str());
     let patience = Patience {
         limit,
-        every: EVERY,
+        every: POLL_INTERVAL,
         stop: stop.soft.clone(),
     };
-    let looked = wait(
-        format!("etcd of {} {}", node.name, state.as_str()),
-        &patience,
-        || async {
-            match node
-                .agent()
-                .ask(
-                    Call::Runs {
-                        program: ETCD.into(),
-                    },
-                    ASK,
-                )
-                .await
-            {
-                Ok(_) => {}
-                // the machine may just be busy
-                Err(e @ AgentError::Late { .. }) => return Attempt::NotYet(e.to_string()),
-                Err(e @ (AgentError::Lost { .. } | AgentError::Refused { .. })) => {
-                    return Attempt::Never(format!("{e}{}", last_words(node).await));
-                }
-            }
-            let seen = match state {
-                Running::Running => Ok(()),
-                Running::Started => started(cluster, node).await,
-                Running::Serving => match status(node).await {
-                    Ok(status) if status.leader == MemberId(0) => Err("it knows no leader".into()),
-                    Ok(_) => Ok(()),
-                    Err(why) => Err(why),
-                },
-            };
-            seen.map_or_else(Attempt::NotYet, Attempt::Done)
-        },
-    );
-    Ok(looked.await?)
+
+    wait(condition, &patience, || sample_state(cluster, node, state)).await?;
+    Ok(())
 }
 
-/// Is its name in a voter's list?
-async fn started(cluster: &Cluster, node: &Node) -> Result<(), String> {
-    let mut said = Vec::new();
-    for other in cluster.with_member() {
-        match retry::members(other).await {
-            Ok(members)
-                if Member::of_node(&members, &node.name, node.address)
-                    .is_some_and(Member::started) =>
-            {
-                return Ok(());
-            }
-            Ok(_) => {
-                return Err(format!(
-                    "the member list of {} does not contain its name",
-                    other.name
-                ));
-            }
-            Err(why) => said.push(why),
+async fn sample_state(cluster: &Cluster, node: &Node, state: Running) -> Attempt<()> {
+    match check_etcd_runs(node).await {
+        Ok(()) => {}
+        // the machine may just be busy
+        Err(error @ AgentError::Late { .. }) => return Attempt::NotYet(error.to_string()),
+        Err(error @ (AgentError::Lost { .. } | AgentError::Refused { .. })) => {
+            return Attempt::Never(format!("{error}; {}", explain_exit(node).await));
         }
     }
-    Err(said.join("; "))
+
+    match state {
+        Running::Running => Attempt::Done(()),
+        Running::Started => to_attempt(check_started(cluster, node).await),
+        Running::Serving => to_attempt(check_serving(node).await),
+    }
+}
+
+/// Checks that the node's name is in the list of the first voter that answers.
+async fn check_started(cluster: &Cluster, node: &Node) -> Result<(), NotYet> {
+    let mut errors = Vec::new();
+    for voter in cluster.with_member() {
+        let members = match members(voter).await {
+            Ok(members) => members,
+            Err(error) => {
+                errors.push(error);
+                continue;
+            }
+        };
+
+        if Member::of_node(&members, &node.name, node.address).is_some_and(Member::started) {
+            return Ok(());
+        }
+        return Err(format!(
+            "the member list of {} does not contain its name",
+            voter.name
+        )
+        .into());
+    }
+    Err(errors.join("; ").into())
+}
+
+async fn check_serving(node: &Node) -> Result<(), NotYet> {
+    check_knows_leader(&status(node).await?)
+}
+
+/// Why a node's etcd ended, according to its log.
+async fn explain_exit(node: &Node) -> String {
+    let log = match node.read(path::ETCD_LOG).await {
+        Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+        Err(error) => return format!("its log cannot be read: {error}"),
+    };
+    if let Some(line) = find_fatal_line(&log) {
+        return format!("etcd says: {line}");
+    }
+
+    let skipped_lines = log.lines().count().saturating_sub(LOG_TAIL_LINES);
+    let mut explanation = "the last lines of its log:".to_owned();
+    for line in log.lines().skip(skipped_lines) {
+        explanation.push_str("\n  ");
+        explanation.push_str(line);
+    }
+    explanation
 }
 
 /// Go's message about an invalid flag or a panic, if that ended the last process. It is followed by the usage text or a stack trace, which
 /// do not contain the reason.
-fn fatal(log: &str) -> Option<&str> {
-    const WORDS: [&str; 6] = [
-        "flag provided but not defined",
-        "bad flag syntax",
-        "invalid value ",
-        "invalid boolean value ",
-        "flag needs an argument",
-        "panic: ",
-    ];
-    let (at, line) = log
-        .lines()
-        .enumerate()
-        .filter(|(_, line)| WORDS.iter().any(|words| line.starts_with(words)))
-        .last()?;
-    // a process that started later has written JSON lines
-    let again = log.lines().skip(at + 1).any(|line| line.starts_with('{'));
-    (!again).then(|| line.trim())
-}
-
-/// Why a node's etcd ended, according to its log.
-async fn last_words(node: &Node) -> String {
-    const LINES: usize = 5;
-    let text = match node.read(path::ETCD_LOG).await {
-        Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
-        Err(why) => return format!("; its log cannot be read: {why}"),
-    };
-    if let Some(line) = fatal(&text) {
-        return format!("; etcd says: {line}");
-    }
-    let lines: Vec<&str> = text.lines().rev().take(LINES).collect();
-    lines
-        .iter()
+fn find_fatal_line(log: &str) -> Option<&str> {
+    log.lines()
         .rev()
-        .fold("; the last lines of its log:".to_owned(), |text, line| {
-            format!("{text}\n  {line}")
-        })
+        // what comes before a JSON line has not ended the last process
+        .take_while(|line| !line.starts_with('{'))
+        .find(|line| FATAL_PREFIXES.iter().any(|prefix| line.starts_with(prefix)))
+        .map(str::trim)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::fatal;
+    use super::find_fatal_line;
 
     #[test]
-    fn of_a_refused_flag_the_line_that_names_it_is_told() {
+    fn the_fatal_line_names_the_refused_flag_or_the_panic() {
         let usage = "Usage:\n  etcd [flags]\n  --name 'default'\n    Human-readable name for this member.\n";
         let log = format!(
             "{{\"level\":\"info\"}}\nflag provided but not defined: -snapshot-cuont\n{usage}"
         );
         assert_eq!(
-            fatal(&log),
+            find_fatal_line(&log),
             Some("flag provided but not defined: -snapshot-cuont")
         );
+
         let value = format!("invalid value \"x\" for flag -snapshot-count: parse error\n{usage}");
         assert_eq!(
-            fatal(&value),
+            find_fatal_line(&value),
             Some("invalid value \"x\" for flag -snapshot-count: parse error")
         );
         assert_eq!(
-            fatal(&format!("{log}{{\"level\":\"fatal\"}}\n")),
+            find_fatal_line(&format!("{log}{{\"level\":\"fatal\"}}\n")),
             None,
             "a later process ended by something else"
         );
-        assert_eq!(fatal("{\"level\":\"fatal\"}\n"), None);
+        assert_eq!(find_fatal_line("{\"level\":\"fatal\"}\n"), None);
+
         let panic = "{\"level\":\"info\"}\npanic: failed NewURLs, got rubbish\n\ngoroutine 1 [running]:\nmain.main()\n";
-        assert_eq!(fatal(panic), Some("panic: failed NewURLs, got rubbish"));
         assert_eq!(
-            fatal("bad flag syntax: ----snapshot-count=5\nUsage:\n"),
+            find_fatal_line(panic),
+            Some("panic: failed NewURLs, got rubbish")
+        );
+        assert_eq!(
+            find_fatal_line("bad flag syntax: ----snapshot-count=5\nUsage:\n"),
             Some("bad flag syntax: ----snapshot-count=5")
         );
     }

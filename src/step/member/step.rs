@@ -5,13 +5,16 @@ use std::time::Duration;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::add::{AddMember, add};
-use super::change::{ChangeMember, UpdateMember, promote, remove, update};
-use super::put::{PutEntries, put};
-use super::start::{StartMember, start};
-use super::stop::{StopMember, stop};
-use crate::step::{Needs, Result, RunStep, Shape, StepError, TaskContext, World};
-use crate::workflow::Span;
+use super::add::AddMember;
+use super::change::{ChangeMember, UpdateMember};
+use super::put::PutEntries;
+use super::start::StartMember;
+use super::stop::StopMember;
+use crate::cluster::Topology;
+use crate::step::describe::describe_expected_failure;
+use crate::step::{
+    ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext, World,
+};
 
 /// Changes the members of a cluster with only etcd, without Kubernetes.
 ///
@@ -74,78 +77,56 @@ impl Member {
 }
 
 impl RunStep for Member {
-    fn needs(&self) -> Needs {
-        Needs::EtcdAlone
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::EtcdOnly
+    }
+
+    fn image_needs(&self, _: &Topology) -> Vec<ImageNeed<'_>> {
+        match self.etcd_version() {
+            Some(version) => vec![ImageNeed::Etcd { version }],
+            None => Vec::new(),
+        }
     }
 
     fn describe(&self) -> String {
-        let within = |within: Option<Span>| {
-            within
-                .map(|within| format!(", within {within}"))
-                .unwrap_or_default()
-        };
-        let what = match &self.change {
-            Change::Add(add) => format!(
-                "add {} as a {}{}",
-                add.node,
-                add.kind.as_str(),
-                within(add.within)
-            ),
-            Change::Start(start) => {
-                let delay = start
-                    .delay
-                    .map(|delay| format!("after {delay} "))
-                    .unwrap_or_default();
-                format!(
-                    "{delay}start etcd of {} until {}{}",
-                    start.node,
-                    start.until.as_str(),
-                    within(start.within)
-                )
-            }
-            Change::Promote(change) => format!("promote {}{}", change.node, within(change.within)),
-            Change::Remove(change) => format!("remove {}{}", change.node, within(change.within)),
+        let change = match &self.change {
+            Change::Add(add) => add.describe(),
+            Change::Start(start) => start.describe(),
+            Change::Promote(member) => format!("promote {}", member.describe()),
+            Change::Remove(member) => format!("remove {}", member.describe()),
             Change::Update(update) => format!("update {} to {}", update.node, update.peer_url),
             Change::Stop(stop) => format!("{} etcd of {}", stop.how.as_str(), stop.node),
             Change::Put(put) => format!("put {} entries", put.entries),
         };
-        let fails = self
-            .fails
-            .as_ref()
-            .map(|text| format!(", which fails with {text:?}"))
-            .unwrap_or_default();
-        what + &fails
+        change + &describe_expected_failure(self.fails.as_deref())
     }
 
-    fn least_time(&self, _: &Shape) -> Duration {
-        if let Change::Start(StartMember {
-            delay: Some(delay), ..
-        }) = &self.change
-        {
-            delay.0
-        } else {
-            Duration::ZERO
+    fn min_duration(&self, _: &PlannedCluster) -> Duration {
+        match &self.change {
+            Change::Start(start) => start.delay.map_or(Duration::ZERO, |delay| delay.0),
+            _ => Duration::ZERO,
         }
     }
 
-    async fn run(&self, world: &World, task: &TaskContext<'_>) -> Result<()> {
-        let ended = match &self.change {
-            Change::Add(member) => add(world, member, task.stop).await,
-            Change::Start(member) => start(world, member, task.timeout, task.stop).await,
-            Change::Promote(member) => promote(world, member, task.stop).await,
-            Change::Remove(member) => remove(world, member, task.stop).await,
-            Change::Update(member) => update(world, member, task.stop).await,
-            Change::Stop(member) => stop(world, member).await,
-            Change::Put(entries) => put(world, entries).await,
+    async fn run(&self, context: &World, task: &TaskContext<'_>) -> Result<()> {
+        let result = match &self.change {
+            Change::Add(add) => add.run(context, task.stop).await,
+            Change::Start(start) => start.run(context, task.timeout, task.stop).await,
+            Change::Promote(member) => member.promote(context, task.stop).await,
+            Change::Remove(member) => member.remove(context, task.stop).await,
+            Change::Update(update) => update.run(context, task.stop).await,
+            Change::Stop(stop) => stop.run(context).await,
+            Change::Put(put) => put.run(context).await,
         };
-        let Some(text) = &self.fails else {
-            return ended;
+
+        let Some(expected_error) = self.fails.as_deref() else {
+            return result;
         };
-        match ended {
-            Err(StepError::Refused { why, .. }) if why.contains(text.as_str()) => Ok(()),
-            Err(e) => Err(e),
+        match result {
+            Err(StepError::EtcdRefused { reason, .. }) if reason.contains(expected_error) => Ok(()),
+            Err(error) => Err(error),
             Ok(()) => Err(StepError::Failed(format!(
-                "the change succeeded: expected an error with {text:?}"
+                "the change succeeded: expected an error with {expected_error:?}"
             ))),
         }
     }

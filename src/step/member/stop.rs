@@ -8,14 +8,14 @@ use serde::Deserialize;
 use crate::agent::Call;
 use crate::cluster::node::Node;
 use crate::cluster::only;
-use crate::event::{Event, NodeChange};
+use crate::event::NodeChange;
 use crate::step::{Result, StepError, World};
 use crate::sys::clock::Stamp;
 use crate::sys::words;
 use crate::workflow::Selector;
 
 /// etcd transfers its leadership before it ends; the agent waits for 20 s.
-const ASK: Duration = Duration::from_secs(25);
+const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// A node whose etcd is stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
@@ -40,49 +40,40 @@ words! {
     }
 }
 
-/// Stops a node's etcd, and waits until it has ended.
-///
-/// # Errors
-/// [`StepError::Failed`] if it is not running or does not end.
-pub(super) async fn stop(world: &World, stop: &StopMember) -> Result<()> {
-    let cluster = world.cluster()?;
-    let node = only(&cluster, &stop.node).await?;
-    let began = Stamp::now();
-    let publish = |change| {
-        world.events.publish(Event::NodeChanged {
-            node: node.name.clone(),
-            change,
-        })
-    };
-    // published first, so that invariants do not blame etcd for the outage
-    publish(NodeChange::EtcdStopped { began });
-    let ended = end(&node, stop.how).await;
-    if ended.is_err() {
-        publish(NodeChange::EtcdStarted);
+impl StopMember {
+    /// Stops the node's etcd, and waits until it has ended.
+    pub(super) async fn run(&self, context: &World) -> Result<()> {
+        let cluster = context.cluster()?;
+        let node = only(&cluster, &self.node).await?;
+
+        // published first, so that invariants do not blame etcd for the outage
+        let began = Stamp::now();
+        context.publish_node_change(&node, NodeChange::EtcdStopped { began });
+        if let Err(error) = stop_etcd(&node, self.how).await {
+            context.publish_node_change(&node, NodeChange::EtcdStarted);
+            return Err(error);
+        }
+
+        context
+            .events
+            .note(format!("etcd of {} has ended", node.name));
+        Ok(())
     }
-    ended?;
-    world
-        .events
-        .note(format!("etcd of {} has ended", node.name));
-    Ok(())
 }
 
-/// Stops etcd in a node without systemd.
-///
-/// # Errors
-/// As [`stop`].
-pub(in crate::step) async fn end(node: &Node, how: Ending) -> Result<()> {
-    let ended = node
-        .agent()
-        .ask(
-            Call::End {
-                program: "etcd".into(),
-                kill: how == Ending::Kill,
-            },
-            ASK,
-        )
-        .await;
-    ended
-        .map(drop)
-        .map_err(|e| StepError::Failed(format!("{} etcd of {}: {e}", how.as_str(), node.name)))
+/// Stops etcd in a node without systemd. Fails if it is not running or does not end.
+pub(in crate::step) async fn stop_etcd(node: &Node, method: Ending) -> Result<()> {
+    let request = Call::End {
+        program: "etcd".into(),
+        kill: method == Ending::Kill,
+    };
+
+    match node.agent().ask(request, STOP_TIMEOUT).await {
+        Ok(_) => Ok(()),
+        Err(error) => Err(StepError::Failed(format!(
+            "{} etcd of {}: {error}",
+            method.as_str(),
+            node.name
+        ))),
+    }
 }

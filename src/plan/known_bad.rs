@@ -1,0 +1,126 @@
+//! Checks `knownBad`: nobody would notice an entry that can never match.
+
+use super::suggest::suggest_name;
+use super::{Step, Task};
+use crate::expect::KnownBad;
+use crate::workflow::{Findings, Path};
+
+pub(super) fn check_entries(entries: &[KnownBad], tasks: &[Task], findings: &mut Findings<'_>) {
+    let all_tasks: Vec<&Task> = tasks.iter().flat_map(Task::with_group_tasks).collect();
+
+    let list_path = Path::default().key("knownBad");
+    for (position, entry) in entries.iter().enumerate() {
+        let path = list_path.index(position);
+        check_versions(entry, &path, findings);
+
+        let fails_path = path.key("fails");
+        if let Some(task) = find_task(
+            &entry.fails.step,
+            &all_tasks,
+            &fails_path.key("step"),
+            findings,
+        ) {
+            check_task_can_fail(entry, task, &fails_path, findings);
+            check_expectations_exist(&entry.fails.also, task, &fails_path.key("also"), findings);
+        }
+    }
+}
+
+fn check_versions(entry: &KnownBad, path: &Path, findings: &mut Findings<'_>) {
+    if entry.kubeadm.is_empty() && entry.etcd.is_empty() {
+        findings.wrong_with(
+            path,
+            "no version is named",
+            "add `kubeadm: {\"1.34\": \">=1.34.4\"}`, or the same with `etcd`",
+        );
+    }
+
+    for (key, constraints) in [("kubeadm", &entry.kubeadm), ("etcd", &entry.etcd)] {
+        for (minor, constraint) in constraints {
+            let message = match constraint.allows(minor) {
+                Some(true) => continue,
+                Some(false) => format!("{constraint} excludes every patch version of {minor}"),
+                None => format!("{minor:?} is not a minor version: write it as in \"1.34\""),
+            };
+            findings.wrong(&path.key(key), message);
+        }
+    }
+}
+
+/// Reports it if there is no task with this name.
+fn find_task<'a>(
+    name: &str,
+    tasks: &[&'a Task],
+    path: &Path,
+    findings: &mut Findings<'_>,
+) -> Option<&'a Task> {
+    if let Some(task) = tasks.iter().find(|task| task.name == name) {
+        return Some(task);
+    }
+
+    let names: Vec<&str> = tasks.iter().map(|task| task.name.as_str()).collect();
+    findings.wrong_with(
+        path,
+        format!("there is no task {name:?}"),
+        suggest_name(name, &names, "tasks"),
+    );
+    None
+}
+
+fn check_task_can_fail(
+    entry: &KnownBad,
+    task: &Task,
+    fails_path: &Path,
+    findings: &mut Findings<'_>,
+) {
+    if task.ignore_error {
+        let message = format!(
+            "`ignoreError` hides failures of {:?}, so this entry can never match",
+            task.name
+        );
+        findings.wrong_with(
+            &fails_path.key("step"),
+            message,
+            "remove `ignoreError`: a known failure does not make the run fail",
+        );
+    }
+
+    let joins_nodes = matches!(task.step, Step::Join(_) | Step::Scale(_));
+    if entry.fails.residue.is_some() && !joins_nodes {
+        let message = format!(
+            "no node joins in `{}`, so no failed join can leave anything",
+            task.step.key()
+        );
+        findings.wrong_with(
+            &fails_path.key("residue"),
+            message,
+            "name a task with `join` or `scale`",
+        );
+    }
+}
+
+fn check_expectations_exist(
+    keys: &[String],
+    task: &Task,
+    list_path: &Path,
+    findings: &mut Findings<'_>,
+) {
+    let task_keys: Vec<&str> = task.expect.each().map(|(key, _)| key).collect();
+
+    for (position, key) in keys.iter().enumerate() {
+        if task_keys.contains(&key.as_str()) {
+            continue;
+        }
+
+        let help = if task_keys.is_empty() {
+            "remove `also`".to_owned()
+        } else {
+            suggest_name(key, &task_keys, "its expectations")
+        };
+        findings.wrong_with(
+            &list_path.index(position),
+            format!("task {:?} has no expectation `{key}`", task.name),
+            help,
+        );
+    }
+}

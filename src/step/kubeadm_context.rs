@@ -1,0 +1,131 @@
+//! What the kubeadm commands in one cluster have in common.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::{Result, World};
+use crate::cluster::node::Node;
+use crate::cluster::{Cluster, NewControlPlane};
+use crate::event::Work;
+use crate::kubeadm::config::Shared;
+use crate::kubeadm::version_rules::Policy;
+use crate::kubeadm::{Kubeadm, KubeadmError};
+use crate::sys::clock::Stamp;
+use crate::sys::stop::Stop;
+use crate::sys::wait::{Patience, patience};
+
+/// API servers become ready some seconds after kubeadm has ended.
+const API_SERVER_TIMEOUT: Duration = Duration::from_mins(2);
+const API_SERVER_POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+pub(super) struct KubeadmContext {
+    pub(super) settings: Shared,
+    pub(super) runner: Kubeadm,
+    cluster_rules: Policy,
+    /// For nodes with another kubeadm version than the cluster's.
+    rules_by_node: BTreeMap<String, Policy>,
+    inspects_nodes: bool,
+}
+
+impl KubeadmContext {
+    pub(super) fn new(context: &World, cluster: &Cluster, stop: &Stop) -> Result<Self> {
+        let overrides = &context.kubeadm_overrides;
+        let cluster_rules = overrides
+            .policy(&cluster.kubernetes)
+            .map_err(|reason| config_error(&cluster.first().name, reason))?;
+
+        let mut rules_by_node = BTreeMap::new();
+        for (node, version) in &cluster.skew {
+            let rules = overrides
+                .policy(version)
+                .map_err(|reason| config_error(node, reason))?;
+            rules_by_node.insert(node.clone(), rules);
+        }
+
+        Ok(Self {
+            settings: Shared {
+                kubernetes: cluster.kubernetes.clone(),
+                etcd_tag: cluster.etcd_tag.clone(),
+                settings: cluster.kubeadm.clone(),
+                name: cluster.name.clone(),
+                endpoint: cluster.endpoint.clone(),
+                secrets: cluster.secrets.clone(),
+                external_etcd: cluster.external_etcd.clone(),
+                patience: patience(),
+                kubeadm_overrides: overrides.clone(),
+            },
+            runner: Kubeadm {
+                events: context.events.clone(),
+                redact: cluster.redactor(),
+                stop: stop.clone(),
+                level: overrides.level(),
+            },
+            cluster_rules,
+            rules_by_node,
+            inspects_nodes: context.inspects_nodes,
+        })
+    }
+
+    /// The rules for the kubeadm version on a node.
+    pub(super) fn version_rules(&self, node: &Node) -> &Policy {
+        self.rules_by_node
+            .get(&node.name)
+            .unwrap_or(&self.cluster_rules)
+    }
+
+    /// Inspects a control plane on which kubeadm has succeeded, if invariants need that. `began`: when the `work` began.
+    pub(super) async fn inspect_control_plane(
+        &self,
+        cluster: &Cluster,
+        node: &Node,
+        work: Work,
+        began: Stamp,
+    ) {
+        if !self.inspects_nodes {
+            return;
+        }
+
+        let external_etcd = self
+            .settings
+            .kubeadm_overrides
+            .cluster_setting("/etcd/external");
+        let has_member = cluster.has_member(node) && external_etcd.is_none();
+        let control_plane = NewControlPlane {
+            cluster,
+            node,
+            work,
+            began,
+            has_member,
+        };
+        control_plane
+            .inspect(&self.runner.events, &self.runner.stop)
+            .await;
+    }
+
+    /// Waits until the Node object has its `podCIDR`. That is not kubeadm's work, so the step does not fail without it.
+    pub(super) async fn wait_for_pod_cidr(&self, node: &Node) {
+        let stop = &self.runner.stop.soft;
+        if let Some(Err(error)) = stop.run_until_cancelled(node.wait_for_pod_cidr()).await {
+            self.runner.events.warn(format!(
+                "{} has no podCIDR yet ({error}); see `journalctl -u joinder-pod-cidr` there",
+                node.name
+            ));
+        }
+    }
+
+    pub(super) fn api_server_wait_options(&self) -> Patience {
+        Patience {
+            limit: API_SERVER_TIMEOUT,
+            every: API_SERVER_POLL_INTERVAL,
+            stop: self.runner.stop.soft.clone(),
+        }
+    }
+}
+
+/// kubeadm's configuration for this node cannot be made.
+pub(super) fn config_error(node: &str, reason: String) -> KubeadmError {
+    KubeadmError::Config {
+        node: node.to_owned(),
+        why: reason,
+    }
+}

@@ -1,0 +1,295 @@
+//! The commands of an upgrade, and the waits for their effects.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::cluster::Cluster;
+use crate::cluster::node::{Node, Role, path};
+use crate::step::kubeadm_config::kubeadm_upgrade_config;
+use crate::step::{
+    Concurrency, NotYet, Result, StepError, World, for_each_node, kubeadm, with_prefix,
+};
+use crate::sys::stop::Stop;
+
+/// Timeout for importing several images of 100 MB.
+const IMPORT_TIMEOUT: Duration = Duration::from_mins(5);
+/// Timeout for evicting a node's pods.
+const DRAIN_TIMEOUT: Duration = Duration::from_mins(3);
+/// Timeout of other commands in a node.
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// Images of a release have the architecture in their names; they also get a name without it. Only the node's platform is imported, because
+/// images out of kind's nodes list others without their content.
+const IMPORT_IMAGES: &str = r#"set -eu
+arch=$(case $(uname -m) in x86_64) echo amd64 ;; aarch64) echo arm64 ;; esac)
+for tar in "$1"/*.tar; do
+  [ -e "$tar" ] || { echo "there is no image in $1"; exit 1; }
+  ctr -n k8s.io images import --local "$tar" 2>&1 || ctr -n k8s.io images import "$tar" 2>&1
+done
+ctr -n k8s.io images ls -q | grep -- "-$arch:" | while read -r name; do
+  ctr -n k8s.io images tag --force "$name" "$(echo "$name" | sed "s/-$arch:/:/")" >/dev/null
+done"#;
+const LINK_PROGRAMS: &str = r#"set -eu
+dir=$1; shift
+for name in "$@"; do [ -x "$dir/$name" ] || { echo "$dir/$name is not there"; exit 1; }; ln -sf "$dir/$name" "/usr/bin/$name"; done"#;
+const RESTART_KUBELET: &str = "systemctl daemon-reload && systemctl restart kubelet";
+/// With the kubelet's credentials, which kubeadm uses on the other nodes.
+const CAN_READ_CONFIG_MAPS: &str = r#"for map in kubelet-config kube-proxy; do
+kubectl --kubeconfig /etc/kubernetes/kubelet.conf auth can-i get "configmaps/$map" -n kube-system; done 2>&1"#;
+const DRAIN: &str = r#"kubectl --kubeconfig "$1" drain "$2" --ignore-daemonsets --delete-emptydir-data --timeout 2m 2>&1"#;
+const UNCORDON: &str = r#"kubectl --kubeconfig "$1" uncordon "$2" 2>&1"#;
+
+/// An upgrade of nodes that have the new release in their folder for upgrades; `kinder do kubeadm-upgrade` is one too.
+// RENAME: UpgradeProcedure
+pub struct Upgrading<'a> {
+    // RENAME: context
+    pub world: &'a World,
+    pub cluster: &'a Cluster,
+    /// The new version, `v1.37.3`.
+    pub version: &'a str,
+    /// Tag of the etcd image that must run afterwards; `None` for any.
+    // RENAME: expected_etcd_tag
+    pub etcd: Option<&'a str>,
+    /// Evict each node's pods.
+    pub drain: bool,
+    /// Limit for the effects of kubeadm; zero: do not wait for them.
+    // RENAME: effect_timeout
+    pub limit: Duration,
+    pub stop: &'a Stop,
+}
+
+impl Upgrading<'_> {
+    /// Upgrades these nodes, in this order.
+    ///
+    /// # Errors
+    /// kubeadm's error, or what does not run in the new version.
+    pub async fn run(&self, nodes: &[Arc<Node>]) -> Result<()> {
+        // one after the other: unpacking on all disks at once would delay etcd's writes
+        for_each_node(
+            "upgrade",
+            nodes,
+            Concurrency::Sequential,
+            self.stop,
+            async |node| self.install_images_and_kubeadm(node).await,
+        )
+        .await?;
+
+        let joined_names = self.names_of_joined_nodes(nodes).await?;
+        let (joined, not_joined): (Vec<_>, Vec<_>) = nodes
+            .iter()
+            .partition(|node| joined_names.contains(&node.name));
+
+        for node in not_joined {
+            self.install_kubelet_and_kubectl(node).await?;
+        }
+        for node in &joined {
+            self.upgrade_static_pods(node).await?;
+        }
+        for node in &joined {
+            self.upgrade_kubelet(node).await?;
+        }
+        Ok(())
+    }
+
+    fn waits_for_effects(&self) -> bool {
+        !self.limit.is_zero()
+    }
+
+    fn release_dir(&self) -> String {
+        format!("{}/{}", path::UPGRADE, self.version)
+    }
+
+    /// An upgrade that does not wait for effects does not ask the API server either, and takes all `nodes` for joined.
+    async fn names_of_joined_nodes(&self, nodes: &[Arc<Node>]) -> Result<Vec<String>> {
+        if !self.waits_for_effects() {
+            return Ok(nodes.iter().map(|node| node.name.clone()).collect());
+        }
+
+        let (ready, not_ready) = self
+            .cluster
+            .ready_nodes()
+            .await
+            .map_err(StepError::Failed)?;
+        Ok([ready, not_ready].concat())
+    }
+
+    async fn install_images_and_kubeadm(&self, node: &Node) -> Result<()> {
+        self.world.events.note(format!(
+            "{}: importing images of {}",
+            node.name, self.version
+        ));
+
+        let dir = self.release_dir();
+        self.run_script(node, IMPORT_IMAGES, &[&dir], IMPORT_TIMEOUT)
+            .await?;
+        self.run_script(node, LINK_PROGRAMS, &[&dir, "kubeadm"], COMMAND_TIMEOUT)
+            .await
+    }
+
+    async fn install_kubelet_and_kubectl(&self, node: &Node) -> Result<()> {
+        let dir = self.release_dir();
+        self.run_script(
+            node,
+            LINK_PROGRAMS,
+            &[&dir, "kubectl", "kubelet"],
+            COMMAND_TIMEOUT,
+        )
+        .await?;
+
+        let version_line = format!("{}\n", self.version);
+        node.write(path::VERSION, 0o644, version_line.as_bytes())
+            .await?;
+        Ok(())
+    }
+
+    /// Runs kubeadm's commands, and waits until the node's static pods are replaced.
+    async fn upgrade_static_pods(&self, node: &Node) -> Result<()> {
+        let config =
+            kubeadm_upgrade_config(self.world, self.cluster, node, self.version, self.stop)?;
+        if node.index == self.cluster.first().index {
+            self.upgrade_first_control_plane(node, config.as_deref())
+                .await?;
+        } else {
+            let condition = format!("{} may read kubeadm's configuration", node.name);
+            self.wait_for_effect(&condition, || check_can_read_config(node))
+                .await?;
+            self.run_kubeadm(node, "upgrade node", config.as_deref(), &[])
+                .await?;
+        }
+
+        if node.role != Role::ControlPlane {
+            return Ok(());
+        }
+        let etcd = with_prefix(", etcd ", self.etcd);
+        let condition = format!("{}: static pods run {}{etcd}", node.name, self.version);
+        self.wait_for_effect(&condition, async || {
+            Ok(self.cluster.runs(node, self.version, self.etcd).await?)
+        })
+        .await
+    }
+
+    async fn upgrade_first_control_plane(&self, node: &Node, config: Option<&str>) -> Result<()> {
+        let plan_args = [
+            "--allow-experimental-upgrades",
+            "--allow-release-candidate-upgrades",
+            self.version,
+        ];
+        let apply_args = [&["-f"], plan_args.as_slice()].concat();
+
+        self.run_kubeadm(node, "upgrade plan", config, &plan_args)
+            .await?;
+        self.run_kubeadm(node, "upgrade diff", config, &[self.version])
+            .await?;
+        self.run_kubeadm(node, "upgrade apply", config, &apply_args)
+            .await
+    }
+
+    /// The arguments are only for versions of kubeadm that have no configuration for upgrades.
+    async fn run_kubeadm(
+        &self,
+        node: &Node,
+        command: &str,
+        config: Option<&str>,
+        args_without_config: &[&str],
+    ) -> Result<()> {
+        let args = if config.is_some() {
+            &[]
+        } else {
+            args_without_config
+        };
+        kubeadm(
+            self.world,
+            self.cluster,
+            node,
+            command,
+            (config, args),
+            self.stop,
+        )
+        .await
+    }
+
+    async fn upgrade_kubelet(&self, node: &Node) -> Result<()> {
+        if self.drain {
+            self.run_on_node_object(node, DRAIN).await?;
+        }
+
+        self.install_kubelet_and_kubectl(node).await?;
+        self.run_script(node, RESTART_KUBELET, &[], COMMAND_TIMEOUT)
+            .await?;
+
+        let condition = format!("{}: kubelet runs {}", node.name, self.version);
+        self.wait_for_effect(&condition, || self.check_kubelet_version(node))
+            .await?;
+        // a new kubelet may restart the API server, which the next node's drain needs
+        let condition = format!("{} is Ready", node.name);
+        self.wait_for_effect(&condition, async || Ok(self.cluster.settled(node).await?))
+            .await?;
+
+        if self.drain {
+            self.run_on_node_object(node, UNCORDON).await?;
+        }
+        Ok(())
+    }
+
+    async fn check_kubelet_version(&self, node: &Node) -> Result<(), NotYet> {
+        let version = self.cluster.kubelet_version(node).await?;
+        if version != self.version {
+            return Err(format!("it reports {version}").into());
+        }
+        Ok(())
+    }
+
+    /// Runs a script on a control plane whose API server is ready. It gets a kubeconfig, and the name of the node's Node object.
+    async fn run_on_node_object(&self, node: &Node, script: &str) -> Result<()> {
+        let control_plane = self.cluster.serving().await.map_err(StepError::Failed)?;
+        let object_name = self
+            .cluster
+            .node_object_name(node)
+            .await
+            .map_err(StepError::Failed)?;
+
+        let args = [path::ADMIN_CONF, &object_name];
+        self.run_script(control_plane, script, &args, DRAIN_TIMEOUT)
+            .await
+    }
+
+    async fn run_script(
+        &self,
+        node: &Node,
+        script: &str,
+        args: &[&str],
+        limit: Duration,
+    ) -> Result<()> {
+        tokio::select! {
+            result = node.script(script, args, limit) => result?,
+            () = self.stop.soft.cancelled() => return Err(StepError::Stopped),
+        };
+        Ok(())
+    }
+
+    async fn wait_for_effect(
+        &self,
+        condition: &str,
+        check: impl AsyncFn() -> Result<(), NotYet>,
+    ) -> Result<()> {
+        if !self.waits_for_effects() {
+            return Ok(());
+        }
+        self.world
+            .wait_until(condition, self.limit, self.stop, check)
+            .await
+    }
+}
+
+async fn check_can_read_config(node: &Node) -> Result<(), NotYet> {
+    let output = node
+        .script(CAN_READ_CONFIG_MAPS, &[], COMMAND_TIMEOUT)
+        .await?;
+
+    let can_read_both = output.lines().filter(|line| *line == "yes").count() == 2;
+    if can_read_both {
+        Ok(())
+    } else {
+        Err(output.trim().into())
+    }
+}

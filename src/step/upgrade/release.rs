@@ -1,0 +1,62 @@
+//! Copies the programs and images of a release from a node image to the nodes' folders for upgrades.
+
+use std::fmt::Display;
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::sync::Arc;
+
+use crate::cluster::node::{Node, path};
+use crate::engine::{Archive, Tar};
+use crate::image::{Origin, What, get_artifacts};
+use crate::step::{Result, StepError, World};
+use crate::sys::stop::Stop;
+
+pub(super) async fn copy_release_to_nodes(
+    context: &World,
+    nodes: &[Arc<Node>],
+    image: &str,
+    version: &str,
+    stop: &Stop,
+) -> Result<()> {
+    let engine = context.runtime.as_ref();
+    let dir = tempfile::tempdir().map_err(to_step_error)?;
+    get_artifacts(
+        &Origin::Image(image.to_owned()),
+        What::All,
+        dir.path(),
+        Some(engine),
+        stop,
+        &|progress: &str| context.events.note(progress),
+    )
+    .await
+    .map_err(to_step_error)?;
+
+    for node in nodes {
+        let archive = archive_release(dir.path(), version).map_err(to_step_error)?;
+        engine.put(&node.name, archive).await?;
+    }
+    Ok(())
+}
+
+/// The file `version` goes into the folder for upgrades itself, and all others into a folder for their version.
+fn archive_release(dir: &Path, version: &str) -> io::Result<Tar> {
+    let mut archive = Archive::default();
+    for entry in dir.read_dir()? {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        let path_in_node = if name == "version" {
+            format!("{}/{name}", path::UPGRADE)
+        } else {
+            format!("{}/{version}/{name}", path::UPGRADE)
+        };
+
+        let mode = entry.metadata()?.permissions().mode() & 0o777;
+        archive.copy(&path_in_node, mode, &entry.path())?;
+    }
+    archive.finish()
+}
+
+fn to_step_error(error: impl Display) -> StepError {
+    StepError::Failed(error.to_string())
+}

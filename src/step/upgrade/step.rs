@@ -1,0 +1,455 @@
+//! The step: which nodes are upgraded to which versions.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use schemars::JsonSchema;
+use semver::Version;
+use serde::Deserialize;
+
+use super::procedure::Upgrading;
+use super::release::copy_release_to_nodes;
+use crate::cluster::node::{Node, Role};
+use crate::cluster::{Cluster, Empty, FIRST, Images, Topology, look_up, select, short, status};
+use crate::fault::FaultPoints;
+use crate::image::version::VersionRequest;
+use crate::kubeadm::version_rules::Policy;
+use crate::step::describe::describe_expected_failure;
+use crate::step::etcd_image_tag::set_etcd_image_tag;
+use crate::step::versions::{check_etcd_version, kubernetes_minor};
+use crate::step::{
+    ImageNeed, PlannedCluster, Prerequisite, Result, RunStep, StepError, TaskContext,
+    UpgradeTarget, World, with_prefix,
+};
+use crate::sys::stop::Stop;
+use crate::sys::wait::{Attempt, Patience, wait};
+use crate::workflow::{Findings, Path, Selector};
+
+/// How long the effects of kubeadm may take.
+const EFFECT_TIMEOUT: Duration = Duration::from_mins(5);
+const ETCD_STATUS_TIMEOUT: Duration = Duration::from_mins(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Upgrades Kubernetes and etcd with `kubeadm upgrade`: one control plane after the other, then the workers, then all kubelets.
+///
+/// ```yaml
+/// - name: upgrade
+///   timeout: 15m
+///   upgrade: {to: v1.37.3}
+///   expect:
+///     lostWrites: {max: 0}
+///     members: {voters: 3, learners: 0}
+/// ```
+///
+/// The new version comes from a node image, which joinder finds as it does the cluster's. The step ends when each node is
+/// Ready and every process is the new version. After a failure, the same step again continues the upgrade.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Upgrade {
+    /// The new version of Kubernetes, `v1.37.3`, or `v1.37` for any patch version. kubeadm supports one minor version at a time.
+    pub to: String,
+    /// The new version of etcd. Default: that of the node image. kubeadm never installs an older etcd.
+    pub etcd: Option<String>,
+    /// Which nodes. The first control plane must be upgraded before others, or together with them. Nodes that have not joined only get the
+    /// new programs. Default: all.
+    pub nodes: Option<Selector>,
+    /// Evict the pods of each node before its kubelet is replaced.
+    #[serde(default)]
+    pub drain: bool,
+    /// Text that must be in the error, if the upgrade is expected to fail. Default: it must succeed.
+    pub fails: Option<String>,
+}
+
+impl RunStep for Upgrade {
+    const CHANGES_NODES: bool = true;
+
+    fn prerequisite(&self) -> Prerequisite {
+        Prerequisite::UnmanagedKubernetes
+    }
+
+    fn image_needs(&self, _: &Topology) -> Vec<ImageNeed<'_>> {
+        vec![ImageNeed::Upgrade(self.target())]
+    }
+
+    fn describe(&self) -> String {
+        let nodes = with_prefix(" of ", self.nodes.as_ref());
+        let etcd = with_prefix(" and etcd ", self.etcd.as_ref());
+        let drain = if self.drain { ", with drain" } else { "" };
+        let failure = describe_expected_failure(self.fails.as_deref());
+        format!(
+            "kubeadm upgrade{nodes} to {}{etcd}{drain}{failure}",
+            self.to
+        )
+    }
+
+    fn fault_points(&self, topology: &Topology) -> Option<FaultPoints> {
+        let selected = topology.selected(&self.selector());
+        Some(FaultPoints {
+            phases: true,
+            kubeadm_on: if selected.unknown {
+                None
+            } else {
+                Some(selected.nodes)
+            },
+            ..FaultPoints::default()
+        })
+    }
+
+    fn check(&self, path: &Path, cluster: &mut PlannedCluster, findings: &mut Findings<'_>) {
+        let Some(target_minor) = self.check_kubernetes_version(&path.key("to"), findings) else {
+            return;
+        };
+        if self.fails.as_deref() == Some("") {
+            findings.wrong(&path.key("fails"), "an empty text is in every error");
+        }
+        self.check_etcd(&path.key("etcd"), cluster, findings);
+
+        let nodes_path = path.key("nodes");
+        let selected = match &self.nodes {
+            Some(selector) => look_up(
+                selector,
+                &cluster.topology,
+                Empty::Never,
+                &nodes_path,
+                findings,
+            ),
+            None => cluster.topology.selected(&Selector::all()),
+        };
+        if !selected.nodes.contains(&FIRST) {
+            check_first_is_upgraded(cluster, target_minor, &nodes_path, findings);
+        }
+        if !self.check_version_skew(cluster, &selected.nodes, &path.key("to"), findings) {
+            return;
+        }
+
+        for (node, version) in &mut cluster.kubernetes_versions {
+            if selected.nodes.contains(node) {
+                version.clone_from(&self.to);
+            }
+        }
+        if selected.workers() > 0 {
+            check_control_planes_are_upgraded(cluster, target_minor, &nodes_path, findings);
+        }
+        // by default, the node image decides
+        cluster.record_etcd_version(
+            self.etcd
+                .as_deref()
+                .map(|etcd| etcd.trim_start_matches('v')),
+        );
+    }
+
+    async fn run_alone(&self, context: &mut World, task: &TaskContext<'_>) -> Result<()> {
+        let old_cluster = context.cluster()?;
+        let mut nodes = select(&old_cluster, &self.selector(), false).await?;
+        nodes.sort_by_key(|node| (node.role, node.index));
+        let release = self.find_release(&context.images)?;
+        check_begins_with_first(&old_cluster, &nodes, &release.kubernetes)?;
+
+        copy_release_to_nodes(
+            context,
+            &nodes,
+            &release.node_image,
+            &release.kubernetes,
+            task.stop,
+        )
+        .await?;
+        let cluster =
+            Arc::new(old_cluster.upgraded(&nodes, &release.kubernetes, release.etcd.as_deref()));
+
+        let mut newer_etcd = None;
+        if old_cluster.external_etcd.is_none() {
+            newer_etcd = self
+                .find_newer_running_etcd(context, &old_cluster, &release, task.stop)
+                .await?;
+            set_etcd_image_tag(&old_cluster, cluster.etcd_tag.as_deref()).await?;
+        }
+        let expected_etcd_tag = if newer_etcd.is_some() {
+            None
+        } else {
+            cluster.etcd_tag.as_deref()
+        };
+
+        // also if kubeadm fails: it may have changed the cluster's version, and its next run starts from there
+        context.cluster = Some(cluster.clone());
+        context.images.node = release.node_image;
+        context.images.kubernetes = Some(release.kubernetes.clone());
+        context.images.etcd = newer_etcd.or(release.etcd);
+
+        let procedure = Upgrading {
+            world: context,
+            cluster: &cluster,
+            version: &release.kubernetes,
+            etcd: expected_etcd_tag,
+            drain: self.drain,
+            limit: EFFECT_TIMEOUT,
+            stop: task.stop,
+        };
+        let result = procedure.run(&nodes).await;
+        self.apply_expected_failure(result, context)
+    }
+}
+
+/// The node image of an upgrade, and its versions.
+struct Release {
+    node_image: String,
+    kubernetes: String,
+    etcd: Option<String>,
+}
+
+impl Upgrade {
+    fn target(&self) -> UpgradeTarget<'_> {
+        UpgradeTarget {
+            kubernetes: &self.to,
+            etcd: self.etcd.as_deref(),
+        }
+    }
+
+    /// Checks that kubeadm can upgrade a cluster of the version `running`.
+    ///
+    /// # Errors
+    /// Why it cannot, and what to do.
+    // RENAME: check_reachable_from
+    pub fn follows(&self, running: &str) -> Result<(), String> {
+        self.target()
+            .check_reachable_from(running)
+            .map_err(|error| error.to_string())
+    }
+
+    /// The versions that it names, of Kubernetes and of etcd.
+    pub fn versions(&self) -> (String, Option<String>) {
+        self.target().key()
+    }
+
+    fn selector(&self) -> Selector {
+        self.nodes.clone().unwrap_or_else(Selector::all)
+    }
+
+    /// Returns the minor version of `to`, or reports that it is not a version.
+    fn check_kubernetes_version(&self, path: &Path, findings: &mut Findings<'_>) -> Option<u64> {
+        if let Some(minor) = kubernetes_minor(&self.to)
+            && VersionRequest::parse(&self.to).is_ok()
+        {
+            return Some(minor);
+        }
+
+        findings.wrong_with(
+            path,
+            format!("{:?} is not a version of Kubernetes", self.to),
+            "write it as in v1.37.3, or v1.37 for any patch version",
+        );
+        None
+    }
+
+    /// Checks the version of etcd that it names.
+    fn check_etcd(&self, path: &Path, cluster: &PlannedCluster, findings: &mut Findings<'_>) {
+        let Some(text) = &self.etcd else { return };
+        let Some(target) = check_etcd_version(text, path, findings) else {
+            return;
+        };
+
+        let lacks_patch = self.to.split('.').count() == 2;
+        let kubernetes = if lacks_patch {
+            format!("{}.0", self.to)
+        } else {
+            self.to.clone()
+        };
+        if let Err(reason) =
+            Policy::of(&kubernetes).and_then(|rules| rules.runs_etcd(&target.to_string()))
+        {
+            findings.wrong(path, reason);
+        }
+
+        let Some(running) = cluster.running_etcd_version() else {
+            return;
+        };
+        let next_minor = running.minor + 1;
+        if target < running {
+            findings.wrong_with(
+                path,
+                format!("kubeadm never replaces etcd {running} by an older one"),
+                "use the step `downgrade`",
+            );
+        } else if target.minor > next_minor {
+            let message =
+                format!("etcd {running} cannot be upgraded to {target}, only to 3.{next_minor}");
+            findings.wrong_with(path, message, "add an `upgrade` to that version before it");
+        }
+    }
+
+    /// Reports the first control plane that is more than one minor version from the target, and returns false then.
+    fn check_version_skew(
+        &self,
+        cluster: &PlannedCluster,
+        selected: &BTreeSet<(Role, u8)>,
+        path: &Path,
+        findings: &mut Findings<'_>,
+    ) -> bool {
+        for (node, running) in &cluster.kubernetes_versions {
+            let Err(gap) = self.target().check_reachable_from(running) else {
+                continue;
+            };
+
+            if selected.contains(node) {
+                findings.wrong(path, gap.to_string());
+            } else {
+                let message = format!(
+                    "{} is still {running}: API servers may differ by one minor version only",
+                    short(*node)
+                );
+                findings.wrong_with(path, message, "upgrade it in a task before this one");
+            }
+            return false;
+        }
+        true
+    }
+
+    fn find_release(&self, images: &Images) -> Result<Release> {
+        if let Some(image) = images.upgrades.get(&self.target().key())
+            && let Some(kubernetes) = &image.kubernetes
+        {
+            return Ok(Release {
+                node_image: image.node.clone(),
+                kubernetes: kubernetes.clone(),
+                etcd: image.etcd.clone(),
+            });
+        }
+        Err(StepError::Failed(format!(
+            "there is no node image for {}",
+            self.to
+        )))
+    }
+
+    /// The version of the running etcd if it is newer than the release's, so that kubeadm keeps it. That is an error if the step names
+    /// a version of etcd, and a warning otherwise.
+    async fn find_newer_running_etcd(
+        &self,
+        context: &World,
+        cluster: &Cluster,
+        release: &Release,
+        stop: &Stop,
+    ) -> Result<Option<String>> {
+        let running = running_etcd_version(cluster.first(), stop).await?;
+        if !release
+            .etcd
+            .as_ref()
+            .is_some_and(|etcd| is_older(etcd, &running))
+        {
+            return Ok(None);
+        }
+
+        if self.etcd.is_some() {
+            return Err(StepError::Failed(format!(
+                "etcd {running} runs, and kubeadm never replaces it by an older one; use the step `downgrade`"
+            )));
+        }
+        context.events.warn(format!(
+            "{} has an older etcd than {running}: kubeadm keeps {running}, and starts the older one on control planes that join later",
+            release.node_image
+        ));
+        Ok(Some(running))
+    }
+
+    /// With `fails`, that error is a success, and a success is an error.
+    fn apply_expected_failure(&self, result: Result<()>, context: &World) -> Result<()> {
+        let Some(expected_error) = self.fails.as_deref() else {
+            return result;
+        };
+
+        match result {
+            Err(error) if error.to_string().contains(expected_error) => {
+                context.events.note(format!("as expected: {error}"));
+                Ok(())
+            }
+            Err(error) => Err(error),
+            Ok(()) => Err(StepError::Failed(format!(
+                "the upgrade succeeded: expected an error with {expected_error:?}"
+            ))),
+        }
+    }
+}
+
+fn check_first_is_upgraded(
+    cluster: &PlannedCluster,
+    target_minor: u64,
+    path: &Path,
+    findings: &mut Findings<'_>,
+) {
+    if let Some(running) = cluster.kubernetes_versions.get(&FIRST)
+        && kubernetes_minor(running) != Some(target_minor)
+    {
+        let message = format!(
+            "cp1 has {running} at this point, and kubeadm upgrades the first control plane before all others"
+        );
+        findings.wrong_with(
+            path,
+            message,
+            "upgrade cp1 in a task before this one, or in this one",
+        );
+    }
+}
+
+/// Workers may only be upgraded after all control planes that have joined.
+fn check_control_planes_are_upgraded(
+    cluster: &PlannedCluster,
+    target_minor: u64,
+    path: &Path,
+    findings: &mut Findings<'_>,
+) {
+    let first_outdated = cluster.kubernetes_versions.iter().find(|(node, running)| {
+        cluster.joined.contains(node)
+            && kubernetes_minor(running).is_some_and(|minor| minor < target_minor)
+    });
+
+    // `check_first_is_upgraded` reports cp1
+    if let Some((node, running)) = first_outdated
+        && *node != FIRST
+    {
+        let message = format!(
+            "{} is still {running}, and a worker's kubelet must not be newer than any API server",
+            short(*node)
+        );
+        findings.wrong_with(
+            path,
+            message,
+            "upgrade all control planes before the workers",
+        );
+    }
+}
+
+/// The first control plane must be among the nodes, unless it has the version already.
+fn check_begins_with_first(cluster: &Cluster, nodes: &[Arc<Node>], version: &str) -> Result<()> {
+    let first = cluster.first();
+    if cluster.kubernetes == version || nodes.iter().any(|node| node.index == first.index) {
+        return Ok(());
+    }
+    Err(StepError::Failed(format!(
+        "the cluster is still {}: upgrade {} first",
+        cluster.kubernetes, first.name
+    )))
+}
+
+async fn running_etcd_version(node: &Node, stop: &Stop) -> Result<String> {
+    let subject = format!("the version of etcd on {}", node.name);
+    let patience = Patience {
+        limit: ETCD_STATUS_TIMEOUT,
+        every: POLL_INTERVAL,
+        stop: stop.soft.clone(),
+    };
+
+    let version = wait(subject, &patience, || async {
+        match status(node).await {
+            Ok(status) => Attempt::Done(status.version),
+            Err(error) => Attempt::NotYet(error),
+        }
+    });
+    Ok(version.await?)
+}
+
+/// False if one of them is not a version.
+fn is_older(version: &str, other: &str) -> bool {
+    match (Version::parse(version), Version::parse(other)) {
+        (Ok(version), Ok(other)) => version < other,
+        _ => false,
+    }
+}

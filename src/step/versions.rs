@@ -1,0 +1,35 @@
+//! Reads the versions that steps name.
+
+use semver::Version;
+
+use crate::workflow::{Findings, Path};
+
+/// The minor version of `v1.36.3` or `1.36`.
+pub(super) fn kubernetes_minor(version: &str) -> Option<u64> {
+    let after_major = version.trim_start_matches('v').strip_prefix("1.")?;
+    after_major.split('.').next()?.parse().ok()
+}
+
+/// Parses a version of etcd such as `3.6.16` or `v3.6.16`.
+pub(super) fn parse_etcd_version(text: &str) -> Option<Version> {
+    let version = Version::parse(text.trim_start_matches('v')).ok()?;
+    let is_plausible = version.major == 3 && (1..100).contains(&version.minor);
+    is_plausible.then_some(version)
+}
+
+/// As [`parse_etcd_version`], and reports a text that is not one.
+pub(super) fn check_etcd_version(
+    text: &str,
+    path: &Path,
+    findings: &mut Findings<'_>,
+) -> Option<Version> {
+    let version = parse_etcd_version(text);
+    if version.is_none() {
+        findings.wrong_with(
+            path,
+            format!("{text:?} is not a version of etcd"),
+            "write it as in 3.6.16",
+        );
+    }
+    version
+}
