@@ -6,8 +6,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::args::WatchOutput;
-use super::{ATTACH, Ended, EnvironmentError, Exit, Signals, stdout};
-use crate::cluster;
+use super::connect::attach_cluster;
+use super::{CommandResult, EnvironmentError, Exit, Signals, stdout};
 use crate::cluster::node::Role;
 use crate::cluster::observe::Observer;
 use crate::kubeadm::predict::{Advice, Answer};
@@ -17,23 +17,27 @@ use crate::sys::wait::pause;
 use crate::text::plain;
 
 /// etcd counts a connection between voters only after 5 s. Its age cannot be queried, so wait at most this long.
-const ENOUGH: Duration = Duration::from_secs(8);
-/// Time between two samples.
-const EVERY: Duration = Duration::from_millis(500);
+const MAX_SAMPLING_TIME: Duration = Duration::from_secs(8);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> Ended {
+const ANSWER_COLUMN_WIDTH: usize = 11;
+
+pub(super) async fn advise(name: &str, output: Option<WatchOutput>) -> CommandResult {
     let signals = Signals::listen();
-    let Some(advice) = signals.end(sample(name, &signals).await)? else {
-        return Ok(signals.or(Exit::Inconclusive));
+    let Some(advice) = signals.apply_to_result(sample_until_clear(name, &signals).await)? else {
+        return Ok(signals.apply_to_exit(Exit::Inconclusive));
     };
+
     match output {
-        Some(WatchOutput::Json) => stdout::json(&serde_json::to_value(&advice).unwrap_or_default()),
-        None => stdout::write(&plain(&text(name, &advice))),
-    }?;
-    Ok(exit(advice.answer))
+        Some(WatchOutput::Json) => {
+            stdout::print_json(&serde_json::to_value(&advice).unwrap_or_default())?
+        }
+        None => stdout::print_text(&plain(&describe_advice(name, &advice)))?,
+    };
+    Ok(exit_code(advice.answer))
 }
 
-fn exit(answer: Answer) -> Exit {
+fn exit_code(answer: Answer) -> Exit {
     match answer {
         Answer::Yes => Exit::Passed,
         Answer::No => Exit::Failed,
@@ -42,63 +46,64 @@ fn exit(answer: Answer) -> Exit {
 }
 
 /// Samples etcd until it is clear whether a control plane can join, or time is up; `None` after a signal.
-async fn sample(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>> {
-    let soft = &signals.stop.soft;
-    let (runtime, _) = signals.engine().await?;
-    let cluster = cluster::attach(&runtime, name, ATTACH).await?;
+async fn sample_until_clear(name: &str, signals: &Signals) -> anyhow::Result<Option<Advice>> {
+    let engine = signals.connect_engine().await?;
+    let cluster = attach_cluster(&engine.runtime, name).await?;
     if cluster.is_etcd_alone() {
-        let hint = format!("`joinder watch --name {name}` shows its members");
         anyhow::bail!(EnvironmentError(format!(
-            "cluster {name:?} runs only etcd, so no control plane can join it; {hint}"
+            "cluster {name:?} runs only etcd, so no control plane can join it; `joinder watch --name {name}` shows its members"
         )));
     }
-    let absent: Vec<_> = cluster
-        .absent
-        .iter()
-        .filter(|node| node.role == Role::ControlPlane)
-        .cloned()
-        .collect();
+
+    let mut absent_control_planes = cluster.absent.clone();
+    absent_control_planes.retain(|node| node.role == Role::ControlPlane);
     let observer = Observer::start(&cluster.nodes, &Bus::new());
-    let end = Instant::now() + ENOUGH;
+
+    let stop = &signals.stop.soft;
+    let deadline = Instant::now() + MAX_SAMPLING_TIME;
     loop {
         let advice = tokio::select! {
-            () = soft.cancelled() => return Ok(None),
-            advice = probe::advice(&cluster.nodes, &absent, &observer) => advice,
+            () = stop.cancelled() => return Ok(None),
+            advice = probe::advice(&cluster.nodes, &absent_control_planes, &observer) => advice,
         };
-        if advice.answer != Answer::CannotTell || Instant::now() >= end {
+        if advice.answer != Answer::CannotTell || Instant::now() >= deadline {
             return Ok(Some(advice));
         }
-        if pause("the next look", EVERY, soft).await.is_err() {
+        if pause("the next look", SAMPLE_INTERVAL, stop).await.is_err() {
             return Ok(None);
         }
     }
 }
 
-fn text(name: &str, advice: &Advice) -> String {
-    let mut text = format!(
-        "may the next control plane join {name}? {}\n",
-        advice.answer.words()
-    );
-    let width = advice
+fn describe_advice(name: &str, advice: &Advice) -> String {
+    let rule_width = advice
         .rules
         .iter()
         .map(|finding| finding.rule.len())
         .max()
         .unwrap_or_default();
+    let indent = format!("  {:ANSWER_COLUMN_WIDTH$}  {:rule_width$}  ", "", "");
+
+    let mut text = format!(
+        "may the next control plane join {name}? {}\n",
+        advice.answer.words()
+    );
     for finding in &advice.rules {
         let _ = writeln!(
             text,
-            "  {:<11}  {:<width$}  {}",
+            "  {:<ANSWER_COLUMN_WIDTH$}  {:<rule_width$}  {}",
             finding.answer.words(),
             finding.rule,
             finding.saw
         );
-        if finding.answer != Answer::Yes {
-            let remedy = finding.remedy.as_ref().map(|remedy| ("do", remedy));
-            for (word, more) in remedy.into_iter().chain([("rule", &finding.source)]) {
-                let _ = writeln!(text, "  {:<11}  {:<width$}  {word}: {more}", "", "");
-            }
+        if finding.answer == Answer::Yes {
+            continue;
         }
+
+        if let Some(remedy) = &finding.remedy {
+            let _ = writeln!(text, "{indent}do: {remedy}");
+        }
+        let _ = writeln!(text, "{indent}rule: {}", finding.source);
     }
     text
 }
@@ -108,36 +113,49 @@ mod tests {
     use super::*;
     use crate::kubeadm::predict::Finding;
 
-    #[test]
-    fn what_is_wrong_has_its_remedy_and_rule_and_the_answer_is_the_exit_code() {
-        let finding = |rule, answer, saw: &str| Finding {
+    fn finding(rule: &'static str, answer: Answer, actual: &str) -> Finding {
+        let remedy = if answer == Answer::Yes {
+            None
+        } else {
+            Some("wait until it is promoted".to_owned())
+        };
+        Finding {
             rule,
             answer,
-            saw: saw.into(),
-            remedy: (answer != Answer::Yes).then(|| "wait until it is promoted".to_owned()),
+            saw: actual.into(),
+            remedy,
             source: "etcd: too many learner members".into(),
+        }
+    }
+
+    #[test]
+    fn what_is_wrong_has_its_remedy_and_rule() {
+        let advice = Advice {
+            answer: Answer::No,
+            rules: vec![
+                finding("quorum", Answer::Yes, "a list"),
+                finding("learner-limit", Answer::No, "1 of 1 learners"),
+            ],
         };
-        let rules = vec![
-            finding("quorum", Answer::Yes, "a list"),
-            finding("learner-limit", Answer::No, "1 of 1 learners"),
-        ];
-        let want = "may the next control plane join demo? no\n  yes          quorum         a list\n  no           learner-limit  1 of 1 learners\n                              do: wait until it is promoted\n                              rule: etcd: too many learner members\n";
-        assert_eq!(
-            text(
-                "demo",
-                &Advice {
-                    answer: Answer::No,
-                    rules
-                }
-            ),
-            want
-        );
+
+        let expected = "\
+may the next control plane join demo? no
+  yes          quorum         a list
+  no           learner-limit  1 of 1 learners
+                              do: wait until it is promoted
+                              rule: etcd: too many learner members
+";
+        assert_eq!(describe_advice("demo", &advice), expected);
+    }
+
+    #[test]
+    fn the_answer_is_the_exit_code() {
         for (answer, code) in [
             (Answer::Yes, 0),
             (Answer::No, 100),
             (Answer::CannotTell, 102),
         ] {
-            assert_eq!(exit(answer).code(), code);
+            assert_eq!(exit_code(answer).code(), code);
         }
     }
 }

@@ -1,77 +1,82 @@
 //! Option values that need their own parser.
 
+use std::convert::Infallible;
 use std::fmt;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::str::FromStr;
 
+use anyhow::{anyhow, bail};
+
 use crate::workflow::limits::ROUNDS;
 use crate::workflow::{NodeVersion, Selector, Span};
+
+/// etcd's election timeout has a maximum of 50 s.
+const MAX_PATIENCE: u32 = 50;
 
 /// `2/6`: the second of six parts of all cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Partition {
+    /// Counted from 1.
     part: usize,
-    of: usize,
+    part_count: usize,
 }
 
 impl Partition {
-    /// Every Nth case, so that neighbours, which take about as long, go to different parts.
-    pub(super) fn of_all<T>(self, all: Vec<T>) -> Vec<T> {
-        all.into_iter()
-            .enumerate()
-            .filter(|(at, _)| at % self.of == self.part - 1)
-            .map(|(_, one)| one)
+    /// Every Nth item, so that neighbours, which take about as long, go to different parts.
+    pub(super) fn select<T>(self, items: Vec<T>) -> Vec<T> {
+        items
+            .into_iter()
+            .skip(self.part - 1)
+            .step_by(self.part_count)
             .collect()
     }
 }
 
 impl FromStr for Partition {
-    type Err = String;
+    type Err = anyhow::Error;
 
-    fn from_str(text: &str) -> Result<Self, String> {
-        let numbers = text
-            .split_once('/')
-            .and_then(|(part, of)| Some((part.parse().ok()?, of.parse().ok()?)));
-        match numbers {
-            Some((part, of)) if 1 <= part && part <= of => Ok(Self { part, of }),
-            _ => Err("write it as PART/PARTS, as in 2/6".into()),
+    fn from_str(text: &str) -> anyhow::Result<Self> {
+        if let Some((part, part_count)) = text.split_once('/')
+            && let Ok(part) = part.parse()
+            && let Ok(part_count) = part_count.parse()
+            && (1..=part_count).contains(&part)
+        {
+            return Ok(Self { part, part_count });
         }
+        bail!("write it as PART/PARTS, as in 2/6")
     }
 }
 
 impl fmt::Display for Partition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.part, self.of)
+        write!(f, "{}/{}", self.part, self.part_count)
     }
 }
 
-pub(super) fn rounds(text: &str) -> Result<NonZeroU32, String> {
-    let number = text
-        .parse()
-        .ok()
-        .filter(|n: &NonZeroU32| n.get() as usize <= ROUNDS.max);
-    number.ok_or_else(|| format!("write a number of rounds, from 1 to {}", ROUNDS.max))
+pub(super) fn parse_rounds(text: &str) -> anyhow::Result<NonZeroU32> {
+    match text.parse::<NonZeroU32>() {
+        Ok(rounds) if rounds.get() as usize <= ROUNDS.max => Ok(rounds),
+        _ => bail!("write a number of rounds, from 1 to {}", ROUNDS.max),
+    }
 }
 
-/// What time limits are multiplied with. etcd's election timeout has a maximum of 50 s.
-pub(super) fn patience(text: &str) -> Result<u32, String> {
-    text.parse()
-        .ok()
-        .filter(|n| (1..=50).contains(n))
-        .ok_or_else(|| "write a whole number from 1 to 50".into())
+/// The factor for all time limits.
+pub(super) fn parse_patience(text: &str) -> anyhow::Result<u32> {
+    match text.parse() {
+        Ok(factor @ 1..=MAX_PATIENCE) => Ok(factor),
+        _ => bail!("write a whole number from 1 to {MAX_PATIENCE}"),
+    }
 }
 
-/// A duration with its unit.
-pub(super) fn span(text: &str) -> Result<Span, String> {
-    text.parse()
-        .map_err(|why: String| why.replace("\nhelp: ", ": "))
+pub(super) fn parse_duration(text: &str) -> anyhow::Result<Span> {
+    text.parse::<Span>()
+        .map_err(|error| anyhow!(inline_help(&error)))
 }
 
-/// The seed for random choices.
-pub(super) fn seed(text: &str) -> Result<u64, String> {
+pub(super) fn parse_seed(text: &str) -> anyhow::Result<u64> {
     text.parse().map_err(|_| {
-        format!(
+        anyhow!(
             "write the seed that a run has printed, a whole number from 0 to {}",
             u64::MAX
         )
@@ -80,27 +85,34 @@ pub(super) fn seed(text: &str) -> Result<u64, String> {
 
 /// Allows an empty path, unlike clap's own parser.
 #[expect(clippy::unnecessary_wraps, reason = "as clap wants it")]
-pub(super) fn path(text: &str) -> Result<PathBuf, String> {
+pub(super) fn parse_path(text: &str) -> Result<PathBuf, Infallible> {
     Ok(text.into())
 }
 
 /// `NAME=VALUE`.
-pub(super) fn pair(text: &str) -> Result<(String, String), String> {
+pub(super) fn parse_assignment(text: &str) -> anyhow::Result<(String, String)> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
-        _ => Err("write it as NAME=VALUE".into()),
+        _ => bail!("write it as NAME=VALUE"),
     }
 }
 
 /// `workers=v1.35.4`.
-pub(super) fn node_version(text: &str) -> Result<NodeVersion, String> {
-    let (word, kubernetes) =
-        pair(text).map_err(|_| "write it as NODES=VERSION, as in workers=v1.35.4")?;
-    let pick = word
+pub(super) fn parse_node_version(text: &str) -> anyhow::Result<NodeVersion> {
+    let Ok((nodes, kubernetes)) = parse_assignment(text) else {
+        bail!("write it as NODES=VERSION, as in workers=v1.35.4");
+    };
+
+    let term = nodes
         .parse()
-        .map_err(|why: String| why.replace("\nhelp: ", ": "))?;
+        .map_err(|error| anyhow!(inline_help(&error)))?;
     Ok(NodeVersion {
-        nodes: Selector(vec![pick]),
+        nodes: Selector(vec![term]),
         kubernetes,
     })
+}
+
+/// The error of a workflow's value, with its help on the same line.
+pub(super) fn inline_help(error: &impl fmt::Display) -> String {
+    error.to_string().replace("\nhelp: ", ": ")
 }

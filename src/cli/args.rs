@@ -2,11 +2,12 @@
 
 use std::io::IsTerminal;
 use std::num::NonZeroU32;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
 
-use super::arg_parsers::{Partition, pair, patience, rounds, seed};
+use super::arg_parsers::{Partition, parse_assignment, parse_patience, parse_rounds, parse_seed};
+use crate::runner::NodeOptions;
 use crate::workflow::Choice;
 
 #[derive(Debug, Args)]
@@ -62,20 +63,22 @@ pub(super) struct NameArgs {
 pub(super) struct OutputArgs {
     /// Output format [default: a table on a terminal, else names]
     #[arg(long, short)]
-    pub(super) output: Option<Output>,
+    pub(super) output: Option<OutputFormat>,
 }
 
 impl OutputArgs {
     /// The requested format, or the default: a table for people, names for other programs. kinder always prints names.
-    pub(super) fn format(self, is_kinder: bool) -> Output {
-        let table = !is_kinder && std::io::stdout().is_terminal();
-        self.output
-            .unwrap_or(if table { Output::Table } else { Output::Name })
+    pub(super) fn format(self, is_kinder: bool) -> OutputFormat {
+        match self.output {
+            Some(format) => format,
+            None if !is_kinder && std::io::stdout().is_terminal() => OutputFormat::Table,
+            None => OutputFormat::Name,
+        }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Output {
+pub(super) enum OutputFormat {
     /// Names only
     Name,
     /// A table
@@ -84,6 +87,13 @@ pub(super) enum Output {
     Json,
     /// YAML
     Yaml,
+}
+
+impl OutputFormat {
+    /// Unlike JSON and YAML, these formats cannot show that a list is empty.
+    pub(super) fn is_text(self) -> bool {
+        matches!(self, Self::Name | Self::Table)
+    }
 }
 
 #[derive(Debug, Args)]
@@ -137,13 +147,43 @@ pub(super) struct RunArgs {
     pub(super) list: bool,
     /// Output format of the list [default: a table on a terminal, else names]
     #[arg(long, short, requires = "list")]
-    pub(super) output: Option<Output>,
+    pub(super) output: Option<OutputFormat>,
     /// What an inconclusive result counts as, for machines that are often too busy to judge times [default: exit code 102]
     #[arg(long, value_name = "RESULT")]
     pub(super) inconclusive: Option<CountAs>,
     /// Also show the phases and times of each node
     #[arg(long, short)]
     pub(super) verbose: bool,
+}
+
+impl RunArgs {
+    pub(super) fn node_options(&self) -> NodeOptions {
+        NodeOptions {
+            upgrade_image: self.upgrade_image.clone(),
+            ..self.nodes.options()
+        }
+    }
+
+    /// The flags that change what runs in the nodes, with their values if they are set.
+    pub(super) fn node_flags(&self) -> [(&'static str, Option<String>); 7] {
+        let nodes = &self.nodes;
+        [
+            ("--name", nodes.name.clone()),
+            ("--image", nodes.image.clone()),
+            ("--upgrade-image", self.upgrade_image.clone()),
+            ("--kubeadm", nodes.kubeadm.as_deref().map(path_text)),
+            ("--kubelet", nodes.kubelet.as_deref().map(path_text)),
+            ("--etcd", nodes.etcd.as_deref().map(path_text)),
+            (
+                "--patience",
+                nodes.patience.map(|factor| factor.to_string()),
+            ),
+        ]
+    }
+}
+
+fn path_text(path: &Path) -> String {
+    path.display().to_string()
 }
 
 /// What an inconclusive result counts as.
@@ -159,7 +199,7 @@ pub(super) enum CountAs {
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct VarArgs {
     /// Set a variable; overrides the matrix and the file
-    #[arg(long = "var", value_name = "NAME=VALUE", value_parser = pair)]
+    #[arg(long = "var", value_name = "NAME=VALUE", value_parser = parse_assignment)]
     pub(super) vars: Vec<(String, String)>,
 }
 
@@ -178,7 +218,7 @@ pub(super) struct SelectArgs {
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct RoundArgs {
     /// Run all cases N times, and report the pass rate with its confidence interval
-    #[arg(long, value_name = "N", value_parser = rounds, conflicts_with = "retain")]
+    #[arg(long, value_name = "N", value_parser = parse_rounds, conflicts_with = "retain")]
     pub(super) repeat: Option<NonZeroU32>,
     /// Stop after the first case that fails; without --repeat, after at most 1000 rounds
     #[arg(long, conflicts_with = "retain")]
@@ -188,7 +228,7 @@ pub(super) struct RoundArgs {
     #[arg(long, value_name = "FILE")]
     pub(super) ledger: Option<PathBuf>,
     /// Seed for random choices; round R uses SEED + R - 1 [default: random, printed with the command that repeats the run]
-    #[arg(long, allow_negative_numbers = true, value_parser = seed)]
+    #[arg(long, allow_negative_numbers = true, value_parser = parse_seed)]
     pub(super) seed: Option<u64>,
     /// Run the failed and inconclusive cases of an earlier run again, with the same seeds; DIR is that run's artifacts folder
     #[arg(long, value_name = "DIR", conflicts_with_all = ["files", "cases", "partition", "seed"])]
@@ -204,9 +244,6 @@ pub(super) struct NodeArgs {
     /// Node image, pulled if missing; kind's images work too, such as `kindest/node:v1.36.4` [default: by version]
     #[arg(long)]
     pub(super) image: Option<String>,
-    /// Only `run` has a flag for it.
-    #[arg(skip)]
-    pub(super) upgrade_image: Option<String>,
     /// Keep the cluster, also after a failure
     #[arg(long)]
     pub(super) retain: bool,
@@ -220,6 +257,18 @@ pub(super) struct NodeArgs {
     #[arg(long, value_name = "PATH")]
     pub(super) etcd: Option<PathBuf>,
     /// On a slow machine, multiply all time limits by N, also those of kubeadm and etcd
-    #[arg(long, value_name = "N", value_parser = patience)]
+    #[arg(long, value_name = "N", value_parser = parse_patience)]
     pub(super) patience: Option<u32>,
+}
+
+impl NodeArgs {
+    pub(super) fn options(&self) -> NodeOptions {
+        NodeOptions {
+            image: self.image.clone(),
+            upgrade_image: None,
+            kubeadm: self.kubeadm.clone(),
+            kubelet: self.kubelet.clone(),
+            etcd: self.etcd.clone(),
+        }
+    }
 }

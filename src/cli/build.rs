@@ -1,13 +1,12 @@
-//! `joinder build node-image` and `joinder build etcd-image`.
+//! `joinder build`: node images, etcd images, and the managers of Cluster API.
 
 use std::path::PathBuf;
 
 use anyhow::anyhow;
 use clap::Args;
 
-use super::{Ended, Exit, Failure, Signals, stderr};
-use crate::image;
-use crate::image::{Built, EtcdPlan, ImageError, ImagePlan, Source, default_versions};
+use super::{CommandResult, Exit, Signals, stderr};
+use crate::image::{self, Built, EtcdPlan, ImagePlan, Source, default_versions};
 use crate::sys::env;
 
 #[derive(Debug, Args)]
@@ -81,85 +80,84 @@ pub(super) struct BaseImageArgs {
 }
 
 /// kinder builds a base image only for Docker in nodes, which Kubernetes no longer supports, and refuses for containerd.
-pub(super) fn base_image() -> Ended {
-    let why = "base images are not supported; `joinder build node-image` builds a complete node image for `create cluster --image`";
-    Err(Exit::BadCommandLine.because(anyhow!(why)))
+pub(super) fn refuse_base_image() -> CommandResult {
+    let error = anyhow!(
+        "base images are not supported; `joinder build node-image` builds a complete node image for `create cluster --image`"
+    );
+    Err(Exit::BadCommandLine.because(error))
 }
 
-pub(super) async fn node_image(args: NodeImageArgs) -> Ended {
-    let etcd = args.etcd.map_or(Source::Go(args.etcd_version), Source::Dir);
-    let plan = ImagePlan::new(&args.kubernetes, &etcd, args.image.as_deref(), args.mirror);
-    let Some(plan) = planned(plan, args.dry_run)? else {
-        return Ok(Exit::Passed);
+pub(super) async fn build_node_image(args: NodeImageArgs) -> CommandResult {
+    let etcd = match args.etcd {
+        Some(path) => Source::Dir(path),
+        None => Source::Go(args.etcd_version),
     };
+    let plan = ImagePlan::new(&args.kubernetes, &etcd, args.image.as_deref(), args.mirror)
+        .map_err(|error| Exit::BadCommandLine.because(error))?;
+    if args.dry_run {
+        stderr::print(&plan.to_string());
+        return Ok(Exit::Passed);
+    }
+
     let signals = Signals::listen();
-    let runtime = signals.runtime().await?;
-    let built = image::build(
+    let runtime = signals.connect_runtime().await?;
+    let result = image::build(
         &plan,
         runtime.as_ref(),
         &env::cache_dir(),
         &signals.stop,
-        &stderr::say,
+        &stderr::print,
     )
     .await;
-    Ok(finish(&signals.end(built)?))
+    Ok(report_built_image(&signals.apply_to_result(result)?))
 }
 
-pub(super) async fn etcd_image(args: EtcdImageArgs) -> Ended {
-    let tag = args.image.as_deref();
+pub(super) async fn build_etcd_image(args: EtcdImageArgs) -> CommandResult {
+    let name = args.image.as_deref();
     let plan = match args.source.as_str() {
-        "go" => EtcdPlan::new(&Source::Go(args.etcd_version), tag),
-        "debian" => EtcdPlan::of_debian(tag),
-        path => EtcdPlan::new(&Source::Dir(path.trim_start_matches("path:").into()), tag),
+        "go" => EtcdPlan::new(&Source::Go(args.etcd_version), name),
+        "debian" => EtcdPlan::of_debian(name),
+        path => EtcdPlan::new(&Source::Dir(path.trim_start_matches("path:").into()), name),
     };
-    let Some(plan) = planned(plan, args.dry_run)? else {
+    let plan = plan.map_err(|error| Exit::BadCommandLine.because(error))?;
+    if args.dry_run {
+        stderr::print(&plan.to_string());
         return Ok(Exit::Passed);
-    };
+    }
+
     let signals = Signals::listen();
-    let runtime = signals.runtime().await?;
-    let built = image::build_etcd(
+    let runtime = signals.connect_runtime().await?;
+    let result = image::build_etcd(
         &plan,
         runtime.as_ref(),
         &env::cache_dir(),
         &signals.stop,
-        &stderr::say,
+        &stderr::print,
     )
     .await;
-    Ok(finish(&signals.end(built)?))
+    Ok(report_built_image(&signals.apply_to_result(result)?))
 }
 
-pub(super) async fn capi_managers(args: CapiManagersArgs) -> Ended {
+pub(super) async fn build_capi_managers(args: &CapiManagersArgs) -> CommandResult {
     let signals = Signals::listen();
-    let runtime = signals.runtime().await?;
-    let built = image::build_cluster_api(
+    let runtime = signals.connect_runtime().await?;
+    let result = image::build_cluster_api(
         &args.cluster_api,
         runtime.as_ref(),
         &env::cache_dir(),
         &signals.stop,
-        &stderr::say,
+        &stderr::print,
     )
     .await;
-    Ok(finish(&signals.end(built)?))
+    Ok(report_built_image(&signals.apply_to_result(result)?))
 }
 
-/// The plan, unless it is only to be printed.
-fn planned<P: ToString>(plan: Result<P, ImageError>, print: bool) -> Result<Option<P>, Failure> {
-    let plan = plan.map_err(|e| Exit::BadCommandLine.because(e))?;
-    if print {
-        stderr::say(&plan.to_string());
-    }
-    Ok((!print).then_some(plan))
-}
-
-fn finish(built: &Built) -> Exit {
-    stderr::say(&format!(
-        "{} {}",
-        built.name,
-        if built.reused {
-            "already exists"
-        } else {
-            "is built"
-        }
-    ));
-    stderr::after_removal(&built.left)
+fn report_built_image(image: &Built) -> Exit {
+    let status = if image.reused {
+        "already exists"
+    } else {
+        "is built"
+    };
+    stderr::print(&format!("{} {status}", image.name));
+    stderr::report_leftovers(&image.left)
 }

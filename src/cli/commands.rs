@@ -4,16 +4,17 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 
-use super::arg_parsers::path;
+use super::arg_parsers::parse_path;
 use super::args::{
-    ExecArgs, NameArgs, Output, OutputArgs, RunArgs, VarArgs, WatchArgs, WatchOutput, WorkflowArgs,
+    ExecArgs, NameArgs, OutputArgs, OutputFormat, RunArgs, VarArgs, WatchArgs, WatchOutput,
+    WorkflowArgs,
 };
 use super::build::{BaseImageArgs, CapiManagersArgs, EtcdImageArgs, NodeImageArgs};
 use super::create::CreateArgs;
 use super::fork::{ForkArgs, SaveArgs};
 use super::kinder::action::Do;
 use super::kinder::e2e::{E2eArgs, E2eKubeadmArgs};
-use super::kinder::variant::{FilesArgs, VariantArgs};
+use super::kinder::variant::{ArtifactsArgs, VariantArgs};
 use super::migrate::MigrateArgs;
 use super::qualify::QualifyArgs;
 
@@ -135,14 +136,14 @@ pub(super) enum Command {
         nodes: u8,
         /// Output format [default: text]
         #[arg(long, short)]
-        output: Option<Output>,
+        output: Option<OutputFormat>,
     },
     /// Print the versions of joinder, its defaults and the container engine
     #[command(after_help = "Examples:\n  joinder version\n  joinder version -o json")]
     Version {
         /// Output format [default: text]
         #[arg(long, short)]
-        output: Option<Output>,
+        output: Option<OutputFormat>,
     },
     /// Print a shell completion script
     #[command(
@@ -218,7 +219,7 @@ pub(super) enum Delete {
         #[command(flatten)]
         cluster: NameArgs,
         /// The kubeconfig file [default: $KUBECONFIG, else ~/.kube/config]
-        #[arg(long, value_name = "FILE", value_parser = path)]
+        #[arg(long, value_name = "FILE", value_parser = parse_path)]
         kubeconfig: Option<PathBuf>,
     },
     /// Delete several clusters
@@ -233,7 +234,7 @@ pub(super) enum Delete {
         #[arg(long, short = 'A', conflicts_with = "names")]
         all: bool,
         /// The kubeconfig file [default: $KUBECONFIG, else ~/.kube/config]
-        #[arg(long, value_name = "FILE", value_parser = path)]
+        #[arg(long, value_name = "FILE", value_parser = parse_path)]
         kubeconfig: Option<PathBuf>,
     },
 }
@@ -275,7 +276,7 @@ pub(super) enum Get {
     },
     /// Download kubeadm, kubelet, kubectl and images: from a release, a CI build or a node image
     #[command(hide = true, visible_aliases = ["artifacts", "release-artifacts", "ci-artifacts"])]
-    BuildArtifacts(FilesArgs),
+    BuildArtifacts(ArtifactsArgs),
     /// Print the path where kinder keeps a cluster's kubeconfig, whether or not the file exists
     #[command(
         hide = true,
@@ -318,7 +319,7 @@ pub(super) enum Export {
         #[command(flatten)]
         cluster: NameArgs,
         /// The kubeconfig file [default: $KUBECONFIG, else ~/.kube/config]
-        #[arg(long, value_name = "FILE", value_parser = path)]
+        #[arg(long, value_name = "FILE", value_parser = parse_path)]
         kubeconfig: Option<PathBuf>,
         /// Use the address inside the cluster's network
         #[arg(long)]

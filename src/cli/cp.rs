@@ -1,141 +1,186 @@
 //! `joinder cp`: copies files into nodes, or out of one.
 
 use std::path::Path;
+use std::sync::Arc;
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, bail};
 
-use super::exec::{beside, select};
-use super::{ATTACH, Ended, EnvironmentError, Exit, Signals, UsageError, stderr};
+use super::connect::attach_cluster;
+use super::select_nodes::{select_container_without_agent, select_nodes};
+use super::{CommandResult, EnvironmentError, Exit, Signals, UsageError, stderr};
 use crate::cluster;
-use crate::cluster::node::{self, NodeError};
+use crate::cluster::node::{self, Node};
+use crate::engine::Runtime;
 
-/// A copy into nodes, or out of one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Direction {
+    IntoNodes,
+    OutOfNode,
+}
+
+/// `NODES:/PATH`.
 #[derive(Debug, PartialEq, Eq)]
-struct Transfer<'a> {
-    is_out: bool,
-    /// The local path.
-    here: &'a str,
-    nodes: &'a str,
-    /// The path in the nodes.
+struct RemotePath<'a> {
+    selector: &'a str,
     path: &'a str,
 }
 
-pub(super) async fn cp(name: &str, from: &str, to: &str) -> Ended {
-    let transfer = parse(from, to).map_err(|e| Exit::BadCommandLine.because(e))?;
-    let signals = Signals::listen();
-    signals.end(run(name, transfer, &signals).await)?;
-    Ok(signals.or(Exit::Passed))
-}
+impl<'a> RemotePath<'a> {
+    /// `None` for a local path. That may contain a colon, but kinder refuses it too.
+    fn parse(text: &'a str) -> anyhow::Result<Option<Self>> {
+        let Some((selector, path)) = text.split_once(':') else {
+            return Ok(None);
+        };
 
-/// Exactly one side names nodes, before its only colon.
-fn parse<'a>(from: &'a str, to: &'a str) -> anyhow::Result<Transfer<'a>> {
-    match (side(from)?, side(to)?) {
-        (None, None) => bail!(
-            "neither {from:?} nor {to:?} names a node; write one of them as in cp1:/etc/hosts"
-        ),
-        (Some(_), Some(_)) => {
-            bail!("both {from:?} and {to:?} name nodes; copy to this machine first")
+        if path.contains(':') {
+            bail!("{text:?} has more than one colon");
         }
-        (Some((nodes, path)), None) => Ok(Transfer {
-            is_out: true,
-            here: to,
-            nodes,
-            path,
-        }),
-        (None, Some((nodes, path))) => Ok(Transfer {
-            is_out: false,
-            here: from,
-            nodes,
-            path,
-        }),
+        if selector.is_empty() || path.is_empty() {
+            bail!("{text:?} lacks the nodes or the path; write it as in cp1:/etc/hosts");
+        }
+        Ok(Some(Self { selector, path }))
     }
 }
 
-/// The nodes and the path in them; `None` for a local path.
-fn side(text: &str) -> anyhow::Result<Option<(&str, &str)>> {
-    match text.split(':').collect::<Vec<_>>()[..] {
-        [_] => Ok(None),
-        ["", _] | [_, ""] => Err(anyhow!(
-            "{text:?} lacks the nodes or the path; write it as in cp1:/etc/hosts"
-        )),
-        // a local path may contain a colon, but kinder refuses it too
-        [nodes, path] => Ok(Some((nodes, path))),
-        _ => Err(anyhow!("{text:?} has more than one colon")),
+#[derive(Debug, PartialEq, Eq)]
+struct Transfer<'a> {
+    direction: Direction,
+    local: &'a str,
+    remote: RemotePath<'a>,
+}
+
+impl<'a> Transfer<'a> {
+    /// Exactly one side names nodes.
+    fn parse(from: &'a str, to: &'a str) -> anyhow::Result<Self> {
+        match (RemotePath::parse(from)?, RemotePath::parse(to)?) {
+            (Some(remote), None) => Ok(Self {
+                direction: Direction::OutOfNode,
+                local: to,
+                remote,
+            }),
+            (None, Some(remote)) => Ok(Self {
+                direction: Direction::IntoNodes,
+                local: from,
+                remote,
+            }),
+            (None, None) => bail!(
+                "neither {from:?} nor {to:?} names a node; write one of them as in cp1:/etc/hosts"
+            ),
+            (Some(_), Some(_)) => {
+                bail!("both {from:?} and {to:?} name nodes; copy to this machine first")
+            }
+        }
+    }
+
+    fn describe_source(&self, container: &str) -> String {
+        match self.direction {
+            Direction::IntoNodes => self.local.to_owned(),
+            Direction::OutOfNode => format!("{container}:{}", self.remote.path),
+        }
+    }
+
+    fn describe_failure(&self, container: &str) -> String {
+        match self.direction {
+            Direction::IntoNodes => format!("cannot copy {} to {container}", self.local),
+            Direction::OutOfNode => format!("cannot copy {} of {container}", self.remote.path),
+        }
     }
 }
 
-async fn run(
-    name: &str,
-    Transfer {
-        is_out,
-        here,
-        nodes: wanted,
-        path,
-    }: Transfer<'_>,
+/// What files are copied into, or out of.
+enum Target {
+    Node(Arc<Node>),
+    /// It runs no agent, so the engine copies.
+    Container(String),
+}
+
+impl Target {
+    fn name(&self) -> &str {
+        match self {
+            Self::Node(node) => &node.name,
+            Self::Container(name) => name,
+        }
+    }
+}
+
+pub(super) async fn copy(cluster_name: &str, from: &str, to: &str) -> CommandResult {
+    let transfer =
+        Transfer::parse(from, to).map_err(|error| Exit::BadCommandLine.because(error))?;
+
+    let signals = Signals::listen();
+    signals.apply_to_result(select_and_copy(cluster_name, &transfer, &signals).await)?;
+    Ok(signals.apply_to_exit(Exit::Passed))
+}
+
+async fn select_and_copy(
+    cluster_name: &str,
+    transfer: &Transfer<'_>,
     signals: &Signals,
 ) -> anyhow::Result<()> {
-    let file = Path::new(here);
-    let copied = |node: &str, left: Result<Vec<String>, NodeError>| {
-        let (what, copy) = if is_out {
-            (format!("{node}:{path}"), format!("{path} of {node}"))
-        } else {
-            (here.to_owned(), format!("{here} to {node}"))
-        };
-        let left = left.with_context(|| format!("cannot copy {copy}"))?;
-        if !left.is_empty() {
-            stderr::say(&format!(
-                "warning: the copy of {what} skipped {}",
-                left.join("; ")
-            ));
-        }
-        anyhow::Ok(())
-    };
-    let (runtime, _) = signals.engine().await?;
-    let container = beside(&cluster::find(runtime.as_ref(), name).await?, wanted)?;
-    let mut nodes = Vec::new();
-    if container.is_none() {
-        let (selected, absent) =
-            select(&cluster::attach(&runtime, name, ATTACH).await?, wanted).await?;
-        if let Some(absent) = absent.first() {
-            bail!(EnvironmentError(absent.to_string()));
-        }
-        nodes = selected;
-    }
-    if is_out && nodes.len() > 1 {
+    let runtime = signals.connect_engine().await?.runtime;
+    let selector = transfer.remote.selector;
+    let targets = select_targets(&runtime, cluster_name, selector).await?;
+    if transfer.direction == Direction::OutOfNode && targets.len() > 1 {
         bail!(UsageError(format!(
-            "{wanted} matches {} nodes; name one to copy from",
-            nodes.len()
+            "{selector} matches {} nodes; name one to copy from",
+            targets.len()
         )));
     }
-    let copy = async {
-        // it runs no agent, so the engine copies
-        if let Some(name) = &container {
-            let runtime = runtime.as_ref();
-            copied(
-                name,
-                if is_out {
-                    node::copy_from_container(runtime, name, path, file).await
-                } else {
-                    node::copy_into_container(runtime, name, file, path).await
-                },
-            )?;
-        }
-        for node in &nodes {
-            copied(
-                &node.name,
-                if is_out {
-                    node.copy_out(path, file).await
-                } else {
-                    node.copy_in(file, path).await
-                },
-            )?;
-        }
-        Ok(())
-    };
+
     tokio::select! {
-        copied = copy => copied,
-        () = signals.stop.soft.cancelled() => Err(anyhow!("stopped while copying; the file may be incomplete at its destination")),
+        result = copy_each(transfer, &targets, runtime.as_ref()) => result,
+        () = signals.stop.soft.cancelled() => bail!("stopped while copying; the file may be incomplete at its destination"),
     }
+}
+
+async fn select_targets(
+    runtime: &Arc<dyn Runtime>,
+    cluster_name: &str,
+    selector: &str,
+) -> anyhow::Result<Vec<Target>> {
+    let containers = cluster::find(runtime.as_ref(), cluster_name).await?;
+    if let Some(container) = select_container_without_agent(&containers, selector)? {
+        return Ok(vec![Target::Container(container)]);
+    }
+
+    let cluster = attach_cluster(runtime, cluster_name).await?;
+    let nodes = select_nodes(&cluster, selector).await?;
+    if let Some(absent) = nodes.absent.first() {
+        bail!(EnvironmentError(absent.to_string()));
+    }
+    Ok(nodes.running.into_iter().map(Target::Node).collect())
+}
+
+async fn copy_each(
+    transfer: &Transfer<'_>,
+    targets: &[Target],
+    runtime: &dyn Runtime,
+) -> anyhow::Result<()> {
+    let local = Path::new(transfer.local);
+    let remote = transfer.remote.path;
+
+    for target in targets {
+        let result = match (target, transfer.direction) {
+            (Target::Node(node), Direction::IntoNodes) => node.copy_in(local, remote).await,
+            (Target::Node(node), Direction::OutOfNode) => node.copy_out(remote, local).await,
+            (Target::Container(name), Direction::IntoNodes) => {
+                node::copy_into_container(runtime, name, local, remote).await
+            }
+            (Target::Container(name), Direction::OutOfNode) => {
+                node::copy_from_container(runtime, name, remote, local).await
+            }
+        };
+
+        let skipped = result.with_context(|| transfer.describe_failure(target.name()))?;
+        if !skipped.is_empty() {
+            let source = transfer.describe_source(target.name());
+            stderr::warn(format!(
+                "the copy of {source} skipped {}",
+                skipped.join("; ")
+            ));
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -143,30 +188,39 @@ mod tests {
     use super::*;
 
     #[test]
-    fn just_one_side_names_nodes() {
-        let copy = |is_out, here, nodes, path| Transfer {
-            is_out,
-            here,
-            nodes,
-            path,
-        };
+    fn exactly_one_side_names_nodes() {
         assert_eq!(
-            parse("./a", "@cp*:/b").expect("fine"),
-            copy(false, "./a", "@cp*", "/b")
+            Transfer::parse("./a", "@cp*:/b").expect("fine"),
+            Transfer {
+                direction: Direction::IntoNodes,
+                local: "./a",
+                remote: RemotePath {
+                    selector: "@cp*",
+                    path: "/b"
+                }
+            }
         );
         assert_eq!(
-            parse("cp1:/a", "b").expect("fine"),
-            copy(true, "b", "cp1", "/a")
+            Transfer::parse("cp1:/a", "b").expect("fine"),
+            Transfer {
+                direction: Direction::OutOfNode,
+                local: "b",
+                remote: RemotePath {
+                    selector: "cp1",
+                    path: "/a"
+                }
+            }
         );
-        for (from, to, says) in [
+
+        for (from, to, expected) in [
             ("a", "b", "neither"),
             ("cp1:/a", "cp2:/a", "both"),
             ("cp1:", "b", "lacks"),
             (":/a", "b", "lacks"),
             ("a:b:c", "d", "more than one"),
         ] {
-            let why = parse(from, to).expect_err("wrong").to_string();
-            assert!(why.contains(says), "{from} {to}: {why}");
+            let error = Transfer::parse(from, to).expect_err("wrong").to_string();
+            assert!(error.contains(expected), "{from} {to}: {error}");
         }
     }
 }

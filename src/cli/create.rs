@@ -1,37 +1,43 @@
 //! `joinder create cluster`: a cluster that is kept until it is deleted.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::{Args, ValueEnum};
 
-use super::arg_parsers::{node_version, path};
+use super::arg_parsers::{parse_node_version, parse_path};
 use super::args::NodeArgs;
-use super::kinder::{self, InvokedAs};
-use super::rounds::ScheduledCase;
-use super::run::{artifacts_dir, begun, report};
+use super::exit::describe_error;
+use super::frontend::CliFrontend;
+use super::run::RUN_ID_LENGTH;
 use super::{
-    Ended, Exit, Failure, Signals, case_setup, dry_run, images, kubeconfig, stderr, stdout,
+    CommandResult, Exit, Failure, InvokedAs, Signals, doctor, dry_run, kinder, kubeconfig, stderr,
+    stdout,
 };
-use crate::cluster::{Extras, Topology};
+use crate::cluster::{self, Extras, Topology};
+use crate::engine::Runtime;
 use crate::engine::label::Lifetime;
-use crate::event::Event;
 use crate::expect::{Expectations, NodesReady};
 use crate::image::ImageProvider;
 use crate::image::version::{Version, VersionRequest};
 use crate::invariant::Invariants;
 use crate::plan::{Plan, Step, Task};
-use crate::report::Artifacts;
-use crate::runner;
+use crate::report::{Artifacts, Reporter};
+use crate::runner::{
+    self, CasePaths, CaseStart, ContextBuilder, Recording, RunFolder, ScheduledCase,
+};
 use crate::state::Bus;
 use crate::step::{Create, Init, Join, Order};
 use crate::sys::clock::Stamp;
 use crate::sys::random;
 use crate::sys::shell::quoted;
+use crate::sys::stop::Stop;
 use crate::sys::wait::multiply_limits;
 use crate::text::plain;
 use crate::workflow::{ClusterSpec, Compare, EtcdSpec, Load, NodeVersion, Span};
+
+const STEP_TIMEOUT: Duration = Duration::from_mins(15);
 
 #[expect(clippy::struct_excessive_bools, reason = "one flag each")]
 #[derive(Debug, Args)]
@@ -57,7 +63,7 @@ pub(super) struct CreateArgs {
     #[arg(long, value_name = "VERSION")]
     etcd_version: Option<String>,
     /// Use another version's kubeadm and kubelet on some nodes, as in workers=v1.35.4 or cp2=v1.35.4; can be repeated
-    #[arg(long, value_name = "NODES=VERSION", value_parser = node_version)]
+    #[arg(long, value_name = "NODES=VERSION", value_parser = parse_node_version)]
     node_version: Vec<NodeVersion>,
     /// Order in which nodes join
     #[arg(long, value_enum, default_value_t = JoinOrder::Parallel)]
@@ -78,7 +84,7 @@ pub(super) struct CreateArgs {
     #[arg(long)]
     nodes_only: bool,
     /// Add the cluster to this kubeconfig and make it the current context [default: $KUBECONFIG, else ~/.kube/config]
-    #[arg(long, value_name = "FILE", value_parser = path, conflicts_with = "nodes_only")]
+    #[arg(long, value_name = "FILE", value_parser = parse_path, conflicts_with = "nodes_only")]
     kubeconfig: Option<PathBuf>,
     /// Folder for events, the kubeconfig and the logs of failures [default: $ARTIFACTS, else ./_artifacts/RUN]
     #[arg(long, value_name = "DIR")]
@@ -98,64 +104,73 @@ enum JoinOrder {
 
 impl CreateArgs {
     /// kinder only creates the containers.
-    fn adapted(mut self, called: InvokedAs) -> Self {
-        if called.is_kinder() {
+    fn adapt_to(mut self, invoked_as: InvokedAs) -> Self {
+        if invoked_as.is_kinder() {
             self.nodes_only = true;
             self.compat = true;
             self.nodes
                 .name
-                .get_or_insert_with(|| kinder::DEFAULT_NAME.to_owned());
+                .get_or_insert_with(|| kinder::DEFAULT_CLUSTER_NAME.to_owned());
             self.nodes.image = self.nodes.image.filter(|image| !image.is_empty());
         }
         self
     }
+
+    fn check_versions(&self) -> Result<(), Failure> {
+        if let Some(version) = &self.kubernetes {
+            VersionRequest::parse(version)?;
+        }
+        if let Some(version) = &self.etcd_version {
+            Version::etcd(version)?;
+        }
+        Ok(())
+    }
+
+    fn cluster_spec(&self) -> ClusterSpec {
+        let stacked_etcd_version = if self.external_etcd {
+            None
+        } else {
+            self.etcd_version.clone()
+        };
+        ClusterSpec {
+            kubernetes: self.kubernetes.clone(),
+            etcd: EtcdSpec {
+                version: stacked_etcd_version,
+                ..EtcdSpec::default()
+            },
+            control_planes: Some(self.control_plane_nodes),
+            workers: self.worker_nodes,
+            load_balancer: self.external_load_balancer.then_some(true),
+            versions: self.node_version.clone(),
+            ..ClusterSpec::default()
+        }
+    }
 }
 
-pub(super) async fn cluster(args: CreateArgs, called: InvokedAs) -> Ended {
-    let args = args.adapted(called);
+pub(super) async fn create_cluster(args: CreateArgs, invoked_as: InvokedAs) -> CommandResult {
+    let args = args.adapt_to(invoked_as);
     multiply_limits(args.nodes.patience);
-    let spec = ClusterSpec {
-        kubernetes: args.kubernetes.clone(),
-        etcd: EtcdSpec {
-            version: args.etcd_version.clone().filter(|_| !args.external_etcd),
-            ..EtcdSpec::default()
-        },
-        control_planes: Some(args.control_plane_nodes),
-        workers: args.worker_nodes,
-        load_balancer: args.external_load_balancer.then_some(true),
-        versions: args.node_version.clone(),
-        ..ClusterSpec::default()
-    };
-    args.kubernetes
-        .as_deref()
-        .map(VersionRequest::parse)
-        .transpose()?;
-    args.etcd_version
-        .as_deref()
-        .map(Version::etcd)
-        .transpose()?;
 
-    let mut topology = Topology::of(&spec, args.nodes.name.as_deref()).map_err(|problems| {
-        Failure(
-            Exit::BadCommandLine,
-            problems
-                .iter()
-                .map(|p| format!("error: {p}"))
-                .collect::<Vec<_>>()
-                .join("\n"),
-        )
-    })?;
-    topology.extras = Extras {
-        compat: args.compat,
-        external_etcd: None,
-        binds: args.volume.clone(),
-    };
+    let plan = plan_cluster(&args)?;
+    if args.dry_run {
+        return stdout::print_text(&plain(&dry_run::describe_plan(&plan)));
+    }
+
+    let signals = Signals::listen();
+    signals.apply_to_result(execute(&args, plan, invoked_as, &signals).await)
+}
+
+fn plan_cluster(args: &CreateArgs) -> Result<Plan, Failure> {
+    args.check_versions()?;
+    let spec = args.cluster_spec();
+    let topology = plan_topology(args, &spec)?;
     if args.external_etcd && !args.nodes_only {
         return Err(Exit::BadCommandLine.because(anyhow!(
             "--external-etcd requires --nodes-only; then run `joinder do kubeadm-init`"
         )));
     }
-    let plan = Plan {
+
+    Ok(Plan {
         // a cluster for manual work should contain only what its user puts there
         load: Load {
             off: true,
@@ -164,165 +179,224 @@ pub(super) async fn cluster(args: CreateArgs, called: InvokedAs) -> Ended {
         // this command creates a cluster and does not test it
         invariants: Invariants::none(),
         file: format!("cluster {}", topology.name),
-        tasks: tasks(&args, &topology),
+        tasks: plan_tasks(args, topology.nodes.len()),
         cluster: spec,
         topology,
         ..Plan::default()
+    })
+}
+
+fn plan_topology(args: &CreateArgs, spec: &ClusterSpec) -> Result<Topology, Failure> {
+    let mut topology = Topology::of(spec, args.nodes.name.as_deref()).map_err(|problems| {
+        let lines: Vec<String> = problems
+            .iter()
+            .map(|problem| format!("error: {problem}"))
+            .collect();
+        Failure {
+            exit: Exit::BadCommandLine,
+            message: lines.join("\n"),
+        }
+    })?;
+
+    topology.extras = Extras {
+        compat: args.compat,
+        external_etcd: None,
+        binds: args.volume.clone(),
     };
-    if args.dry_run {
-        return stdout::write(&plain(&dry_run::describe(&plan)));
-    }
-    let signals = Signals::listen();
-    signals.end(execute(&args, plan, called, &signals).await)
+    Ok(topology)
 }
 
 /// The same steps as in a workflow.
-fn tasks(args: &CreateArgs, topology: &Topology) -> Vec<Task> {
+fn plan_tasks(args: &CreateArgs, node_count: usize) -> Vec<Task> {
     let mut tasks = vec![Task::new("create", Step::Create(Create {}))];
     if !args.nodes_only {
         tasks.push(Task::new("init", Step::Init(Init {})));
-        if topology.nodes.len() > 1 {
-            let order = match args.order {
-                JoinOrder::Serial => Order::Serial,
-                JoinOrder::Parallel => Order::Parallel,
-            };
-            tasks.push(Task::new(
-                "join",
-                Step::Join(Join {
-                    order,
-                    ..Join::default()
-                }),
-            ));
+        if node_count > 1 {
+            tasks.push(join_task(args.order));
         }
-        let ready = NodesReady {
-            ready: Compare::just(topology.nodes.len()),
-            within: None,
-            when: None,
-        };
-        let expect = Expectations {
-            nodes: Some(ready),
-            ..Expectations::default()
-        };
-        tasks.push(Task {
-            expect,
-            ..Task::new("ready", Step::Expect)
-        });
+        tasks.push(ready_task(node_count));
     }
-    for (at, task) in tasks.iter_mut().enumerate() {
-        (task.index, task.timeout) = (at + 1, Span(case_setup::STEP_LIMIT));
+
+    for (task, index) in tasks.iter_mut().zip(1..) {
+        task.index = index;
+        task.timeout = Span(STEP_TIMEOUT);
     }
     tasks
 }
 
-async fn execute(args: &CreateArgs, mut plan: Plan, called: InvokedAs, signals: &Signals) -> Ended {
-    let (runtime, about) = signals.engine().await?;
-    let run = random::word(8)?;
-    let seed = random::seed()?;
-    let events = Bus::new();
-    if args.external_etcd {
-        super::doctor::preflight(runtime.as_ref(), &plan.topology).await?;
-        let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &stderr::say)?;
-        plan.topology.extras.external_etcd = Some(
-            images::external_etcd(&plan, &args.nodes, args.etcd_version.as_deref(), &provider)
-                .await?,
-        );
-    }
-    let plan = &plan;
-    let mut world = case_setup::world(
-        plan,
-        &args.nodes,
-        (&run, seed),
-        Lifetime::Kept,
-        &runtime,
-        &events,
-        &signals.stop,
-    )
-    .await?;
-    let (mut artifacts, mut file) = (None, kinder::kubeconfig_file(&plan.topology.name));
-    // kinder writes no artifacts; as a task of a workflow, the workflow's folder is used
-    if !called.is_kinder() {
-        let dir = artifacts_dir(args.artifacts.as_deref(), &run)?;
-        artifacts = Some(Artifacts::create(&dir)?);
-        begun(&dir, &run);
-        file = Some(dir.join("kubeconfig"));
-        world.logs = Some(dir.join("nodes"));
-    }
-    world.kubeconfig.clone_from(&file);
-
-    let began = Stamp::now();
-    let reporter = report(&events, artifacts, args.verbose, &run, about.describe());
-    let turn = ScheduledCase {
-        plan: Arc::new(plan.clone()),
-        round: 1,
-        rounds: 1,
-        seed,
+fn join_task(order: JoinOrder) -> Task {
+    let order = match order {
+        JoinOrder::Serial => Order::Serial,
+        JoinOrder::Parallel => Order::Parallel,
     };
-    events.publish(case_setup::started(
-        &turn,
-        &[],
-        (&world.images, &args.nodes),
-        (1, 1),
-        "",
-        String::new(),
-    ));
-    case_setup::warn(&world, &about);
-    // Keep the cluster on success; after a failure remove it unless --retain is set.
-    let mut result = runner::run(plan, &mut world, &signals.stop, true).await;
-    let failed = result.failed.is_some() || signals.stop.soft.is_cancelled();
-    if failed && (!args.nodes.retain || signals.is_aborted()) {
-        result.left = runner::clean_up(&mut world, &signals.stop).await.is_err();
+    Task::new(
+        "join",
+        Step::Join(Join {
+            order,
+            ..Join::default()
+        }),
+    )
+}
+
+fn ready_task(node_count: usize) -> Task {
+    let all_ready = NodesReady {
+        ready: Compare::just(node_count),
+        within: None,
+        when: None,
+    };
+    Task {
+        expect: Expectations {
+            nodes: Some(all_ready),
+            ..Expectations::default()
+        },
+        ..Task::new("ready", Step::Expect)
     }
-    let exit = signals.or(Exit::of(&result, signals.caught()));
-    events.publish(Event::RunFinished {
-        exit: exit.code(),
-        took: Stamp::now().since(began),
-    });
-    events.close();
-    reporter.join_all().await;
-    if !failed {
-        let mut own = args.kubeconfig.clone().filter(|_| !args.nodes_only);
-        if !args.nodes_only {
-            let exported =
-                kubeconfig::export(&plan.topology.name, own.as_deref(), false, called).await;
-            if let Err(Failure(_, why)) = exported {
-                stderr::say(&format!(
-                    "warning: the cluster runs, but kubectl does not know it: {}",
-                    why.trim_start_matches("error: ")
-                ));
-                own = file;
-            }
-        }
-        stderr::say(&hint(
-            &plan.topology.name,
-            args.nodes_only,
-            own.as_deref(),
-            called,
-        ));
+}
+
+async fn execute(
+    args: &CreateArgs,
+    mut plan: Plan,
+    invoked_as: InvokedAs,
+    signals: &Signals,
+) -> CommandResult {
+    let stop = &signals.stop;
+    let engine = signals.connect_engine().await?;
+    let run_id = random::word(RUN_ID_LENGTH)?;
+    let seed = random::seed()?;
+    if args.external_etcd {
+        let image = provide_external_etcd(args, &plan, engine.runtime.as_ref(), stop).await?;
+        plan.topology.extras.external_etcd = Some(image);
+    }
+    let case = ScheduledCase::single(plan, seed);
+    let name = &case.plan.topology.name;
+
+    // kinder writes no artifacts; as a task of a workflow, the workflow's folder is used
+    let folder = match invoked_as {
+        InvokedAs::Joinder => Some(RunFolder::choose(args.artifacts.as_deref(), &run_id)),
+        InvokedAs::Kinder => None,
+    };
+    let paths = match &folder {
+        Some(folder) => CasePaths::in_folder(folder.path()),
+        None => CasePaths {
+            logs: None,
+            kubeconfig: kinder::kubeconfig_file(name),
+        },
+    };
+
+    let events = Bus::new();
+    let nodes = args.nodes.options();
+    let builder = ContextBuilder {
+        run_id: &run_id,
+        nodes: &nodes,
+        lifetime: Lifetime::Kept,
+        engine: &engine,
+        events: &events,
+        stop,
+        frontend: &CliFrontend,
+    };
+    let mut context = builder.build(&case, paths.clone()).await?;
+    let artifacts = folder.as_ref().map(create_artifacts).transpose()?;
+
+    let started = Stamp::now();
+    let reporter = Reporter::new(artifacts, args.verbose);
+    let recording = Recording::start(reporter, &events, &run_id, Some(&engine.info));
+    let start = CaseStart {
+        case: &case,
+        vars: &[],
+        images: &context.images,
+        nodes: &nodes,
+        repeat_command: String::new(),
+    };
+    events.publish(start.into_event());
+    builder.warn_of_low_capacity(&context);
+
+    let result =
+        runner::run_and_keep_on_success(&case.plan, &mut context, stop, args.nodes.retain).await;
+    let exit = signals.apply_to_exit(Exit::of(&result.case, None));
+    recording
+        .finish(exit.code(), Stamp::now().since(started))
+        .await;
+
+    if result.is_complete {
+        hand_over_cluster(args, name, paths.kubeconfig.as_deref(), invoked_as).await;
     }
     Ok(exit)
 }
 
-/// The next commands. `kubeconfig` is the file that has the cluster, if it is not the user's usual one.
-fn hint(name: &str, nodes_only: bool, kubeconfig: Option<&Path>, called: InvokedAs) -> String {
-    let (program, usual) = if called.is_kinder() {
-        ("kinder", kinder::DEFAULT_NAME)
-    } else {
-        ("joinder", crate::cluster::DEFAULT_NAME)
+async fn provide_external_etcd(
+    args: &CreateArgs,
+    plan: &Plan,
+    runtime: &dyn Runtime,
+    stop: &Stop,
+) -> anyhow::Result<String> {
+    doctor::preflight(runtime, &plan.topology).await?;
+
+    let provider = ImageProvider::new(runtime, stop, &stderr::print)?;
+    let version = args.etcd_version.as_deref();
+    Ok(runner::external_etcd_image(plan, &args.nodes.options(), version, &provider).await?)
+}
+
+fn create_artifacts(folder: &RunFolder) -> anyhow::Result<Artifacts> {
+    folder.create_root()?;
+    let artifacts = Artifacts::create(folder.path())?;
+    folder.update_latest_link();
+    Ok(artifacts)
+}
+
+/// Makes the cluster known to kubectl, and prints the next commands. `stored_kubeconfig` is the cluster's own file.
+async fn hand_over_cluster(
+    args: &CreateArgs,
+    name: &str,
+    stored_kubeconfig: Option<&Path>,
+    invoked_as: InvokedAs,
+) {
+    if args.nodes_only {
+        stderr::print(&next_commands(name, true, None, invoked_as));
+        return;
+    }
+
+    let requested_file = args.kubeconfig.as_deref();
+    let file_with_cluster = match kubeconfig::export(name, requested_file, false, invoked_as).await
+    {
+        Ok(()) => requested_file,
+        Err(error) => {
+            stderr::print(&describe_error(
+                "warning: the cluster runs, but kubectl does not know it: ",
+                &error,
+            ));
+            stored_kubeconfig
+        }
     };
-    let option = if name == usual {
+    stderr::print(&next_commands(name, false, file_with_cluster, invoked_as));
+}
+
+/// `kubeconfig` is the file that has the cluster, if it is not the user's usual one.
+fn next_commands(
+    name: &str,
+    nodes_only: bool,
+    kubeconfig: Option<&Path>,
+    invoked_as: InvokedAs,
+) -> String {
+    let (program, default_name) = match invoked_as {
+        InvokedAs::Joinder => ("joinder", cluster::DEFAULT_NAME),
+        InvokedAs::Kinder => ("kinder", kinder::DEFAULT_CLUSTER_NAME),
+    };
+    let name_flag = if name == default_name {
         String::new()
     } else {
         format!(" --name {name}")
     };
-    let file = kubeconfig
-        .map(|file| format!(" --kubeconfig {}", quoted(&file.display().to_string())))
-        .unwrap_or_default();
-    let first = if nodes_only {
-        format!("{program} do kubeadm-init{option}\n{program} do kubeadm-join{option}")
-    } else {
-        format!("kubectl{file} get nodes")
+    let kubeconfig_flag = match kubeconfig {
+        Some(file) => format!(" --kubeconfig {}", quoted(&file.display().to_string())),
+        None => String::new(),
     };
-    format!("\n{first}\n{program} delete cluster{option}{file}")
+
+    let use_cluster = if nodes_only {
+        format!("{program} do kubeadm-init{name_flag}\n{program} do kubeadm-join{name_flag}")
+    } else {
+        format!("kubectl{kubeconfig_flag} get nodes")
+    };
+    format!("\n{use_cluster}\n{program} delete cluster{name_flag}{kubeconfig_flag}")
 }
 
 #[cfg(test)]
@@ -333,31 +407,25 @@ mod tests {
     use crate::cli::commands::{self, Cli, Command};
     use crate::cli::help;
 
-    fn created(called: InvokedAs) -> CreateArgs {
-        let matches = help::command(called)
+    fn default_args(invoked_as: InvokedAs) -> CreateArgs {
+        let matches = help::grammar(invoked_as)
             .try_get_matches_from(["x", "create", "cluster"])
             .expect("fine");
         let cli = Cli::from_arg_matches(&matches).expect("fine");
         let Command::Create(commands::Create::Cluster(args)) = cli.command else {
             panic!("{cli:?}")
         };
-        args.adapted(called)
+        args.adapt_to(invoked_as)
     }
 
     #[test]
     fn kinder_makes_containers_that_are_called_kind_and_nothing_in_them() {
-        let (kinder, joinder) = (created(InvokedAs::Kinder), created(InvokedAs::Joinder));
-        assert_eq!(
-            (
-                kinder.nodes_only,
-                kinder.compat,
-                kinder.nodes.name.as_deref()
-            ),
-            (true, true, Some("kind"))
-        );
-        assert_eq!(
-            (joinder.nodes_only, joinder.compat, joinder.nodes.name),
-            (false, false, None)
-        );
+        let kinder = default_args(InvokedAs::Kinder);
+        assert!(kinder.nodes_only && kinder.compat);
+        assert_eq!(kinder.nodes.name.as_deref(), Some("kind"));
+
+        let joinder = default_args(InvokedAs::Joinder);
+        assert!(!joinder.nodes_only && !joinder.compat);
+        assert_eq!(joinder.nodes.name, None);
     }
 }

@@ -1,55 +1,69 @@
-//! `joinder delete cluster`.
+//! `joinder delete cluster` and `joinder delete clusters`.
 
 use std::path::Path;
 
-use super::case_setup::REMOVAL;
-use super::{Ended, Exit, InvokedAs, Signals, engine, stderr};
+use anyhow::Context;
+
+use super::connect::connect_runtime;
+use super::{CommandResult, Exit, InvokedAs, Signals, kubeconfig, stderr};
 use crate::cluster;
 use crate::engine::label;
+use crate::runner::REMOVAL_TIMEOUT;
 
 /// Removes everything with the cluster's label. As in kind, a missing cluster is not an error.
-pub(super) async fn cluster(name: &str, kubeconfig: Option<&Path>, called: InvokedAs) -> Ended {
+pub(super) async fn delete_cluster(
+    name: &str,
+    kubeconfig_file: Option<&Path>,
+    invoked_as: InvokedAs,
+) -> CommandResult {
     let signals = Signals::listen();
-    let runtime = signals.runtime().await?;
+    let runtime = signals.connect_runtime().await?;
+
     let labels = [format!("{}={name}", label::CLUSTER)];
-    let gone = cluster::remove(runtime.as_ref(), &labels, REMOVAL, &signals.stop.hard).await;
-    if gone.removed.is_empty() && gone.left.is_empty() {
-        stderr::say(&format!("no cluster {name:?}"));
+    let removal = cluster::remove(
+        runtime.as_ref(),
+        &labels,
+        REMOVAL_TIMEOUT,
+        &signals.stop.hard,
+    )
+    .await;
+    if removal.removed.is_empty() && removal.left.is_empty() {
+        stderr::print(&format!("no cluster {name:?}"));
     } else {
-        stderr::say(&format!("removed {}", gone.removed.join(", ")));
+        stderr::print(&format!("removed {}", removal.removed.join(", ")));
     }
-    if !gone.left.is_empty() {
-        let exit = stderr::after_removal(&gone.left);
-        stderr::say("hint: try again, or remove it by hand with the engine's own command");
+    if !removal.left.is_empty() {
+        let exit = stderr::report_leftovers(&removal.left);
+        stderr::print("hint: try again, or remove it by hand with the engine's own command");
         return Ok(exit);
     }
-    let forgotten = super::kubeconfig::forget(&called.context(name), kubeconfig).await;
-    let why = "the cluster was deleted, but not its entries in the kubeconfig";
-    signals.end(forgotten.map_err(|e| Exit::Left.because(e.context(why))))?;
-    Ok(signals.or(Exit::Passed))
+
+    let result = kubeconfig::remove_entries(&invoked_as.context_name(name), kubeconfig_file)
+        .await
+        .context("the cluster was deleted, but not its entries in the kubeconfig")
+        .map_err(|error| Exit::Left.because(error));
+    signals.apply_to_result(result)?;
+    Ok(signals.apply_to_exit(Exit::Passed))
 }
 
 /// Deletes one after the other; the first failure decides the exit code.
-pub(super) async fn clusters(
-    mut names: Vec<String>,
-    all: bool,
-    kubeconfig: Option<&Path>,
-    called: InvokedAs,
-) -> Ended {
-    if all {
-        names.extend(
-            cluster::clusters(engine().await?.as_ref())
-                .await?
-                .into_iter()
-                .map(|cluster| cluster.name),
-        );
-    }
-    let mut worst = Exit::Passed;
+pub(super) async fn delete_clusters(
+    names: &[String],
+    kubeconfig_file: Option<&Path>,
+    invoked_as: InvokedAs,
+) -> Exit {
+    let mut overall_exit = Exit::Passed;
     for name in names {
-        let exit = stderr::exit(self::cluster(&name, kubeconfig, called).await);
-        if worst == Exit::Passed {
-            worst = exit;
+        let exit = stderr::report_result(delete_cluster(name, kubeconfig_file, invoked_as).await);
+        if overall_exit == Exit::Passed {
+            overall_exit = exit;
         }
     }
-    Ok(worst)
+    overall_exit
+}
+
+pub(super) async fn all_cluster_names() -> anyhow::Result<Vec<String>> {
+    let runtime = connect_runtime().await?;
+    let clusters = cluster::clusters(runtime.as_ref()).await?;
+    Ok(clusters.into_iter().map(|cluster| cluster.name).collect())
 }

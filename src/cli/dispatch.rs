@@ -1,16 +1,18 @@
 //! From the command line to the command's function.
 
-use std::{io, panic};
+use std::ffi::OsString;
+use std::panic;
 
-use clap::error::ErrorKind;
+use anyhow::Context;
 
 use super::commands::{Build, Cli, Command, Create, Delete, Export, Get, Test};
 use super::kinder::{action, e2e, test, variant};
+use super::pflag::is_help_or_version;
 use super::run::OutputStyle;
 use super::{
-    Ended, Exit, Failure, advise, build, cp, create, delete, doctor, exec, export, fork, gc, get,
-    help, kinder, kubeconfig, lint, migrate, parse, qualify, report, run, runs, schema, stderr,
-    version, watch,
+    CommandResult, Exit, InvokedAs, advise, build, cp, create, delete, doctor, exec, export, fork,
+    gc, get, help, kinder, kubeconfig, lint, migrate, parse, qualify, report, run, runs, schema,
+    stderr, version, watch,
 };
 use crate::agent;
 use crate::report::printable;
@@ -18,77 +20,73 @@ use crate::sys::secret;
 use crate::sys::wait::multiply_limits;
 
 /// logrus' names.
-const LEVELS: [&str; 8] = [
+const LOG_LEVELS: [&str; 8] = [
     "panic", "fatal", "error", "warn", "warning", "info", "debug", "trace",
 ];
 
 /// Parses the command line and runs the command.
 pub fn main() -> Exit {
-    end_on_panic();
-    let called = kinder::InvokedAs::look();
-    let words: Vec<_> = std::env::args_os().collect();
-    secret::remember_from(
-        &words
-            .iter()
-            .map(|word| word.to_string_lossy())
-            .collect::<Vec<_>>(),
-    );
-    let cli = match parse(&words) {
-        Ok(cli) => cli,
-        Err(e) => {
-            let shown = print_parse_error(&e);
-            let asked = matches!(e.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
-            return called.exit(if asked && shown.is_ok() {
-                Exit::Passed
-            } else {
-                Exit::BadCommandLine
-            });
-        }
+    exit_on_panic();
+    let invoked_as = InvokedAs::detect();
+    let words: Vec<OsString> = std::env::args_os().collect();
+    let texts: Vec<_> = words.iter().map(|word| word.to_string_lossy()).collect();
+    secret::remember_from(&texts);
+
+    let exit = match parse(&words) {
+        Ok(cli) => stderr::report_result(run_to_completion(cli, invoked_as)),
+        Err(error) => report_parse_error(&error),
     };
-    check_level(cli.loglevel.as_deref());
+    invoked_as.adapt_exit(exit)
+}
+
+fn run_to_completion(cli: Cli, invoked_as: InvokedAs) -> CommandResult {
+    if let Some(level) = &cli.loglevel {
+        check_log_level(level);
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
-        .build();
-    called.exit(stderr::exit(unexpected("cannot start", runtime).and_then(
-        |runtime| {
-            let ended = runtime.block_on(dispatch(cli, called));
-            // A blocked read of standard input must not keep the process alive.
-            runtime.shutdown_background();
-            ended
-        },
-    )))
+        .build()
+        .context("cannot start")
+        .map_err(|error| Exit::Unexpected.because(error))?;
+
+    let result = runtime.block_on(dispatch(cli.command, invoked_as));
+    // A blocked read of standard input must not keep the process alive.
+    runtime.shutdown_background();
+    result
 }
 
 /// Prints the help, or an error of the command line. That quotes the user's words, and loses its colours if they are not safe to show.
-fn print_parse_error(error: &clap::Error) -> io::Result<()> {
+fn report_parse_error(error: &clap::Error) -> Exit {
     let text = error.to_string();
     if error.use_stderr() && printable(&text) != text {
-        stderr::say(text.trim_end());
-        return Ok(());
+        stderr::print(text.trim_end());
+        return Exit::BadCommandLine;
     }
-    error.print()
+
+    match error.print() {
+        Ok(()) if is_help_or_version(error) => Exit::Passed,
+        _ => Exit::BadCommandLine,
+    }
 }
 
 /// kinder's warning for an invalid level. The level has no other effect.
-fn check_level(level: Option<&str>) {
-    if let Some(level) =
-        level.filter(|level| !LEVELS.contains(&level.to_ascii_lowercase().as_str()))
-    {
-        stderr::say(&format!(
-            "warning: invalid log level {level:?}; valid: {}",
-            LEVELS.join(", ")
+fn check_log_level(level: &str) {
+    if !LOG_LEVELS.contains(&level.to_ascii_lowercase().as_str()) {
+        stderr::warn(format!(
+            "invalid log level {level:?}; valid: {}",
+            LOG_LEVELS.join(", ")
         ));
     }
 }
 
 /// A panic in any task ends the program, because its data can no longer be trusted. Rust's exit code 101 has another meaning here,
 /// and the release build does not unwind, which makes the program smaller.
-fn end_on_panic() {
-    let usual = panic::take_hook();
+fn exit_on_panic() {
+    let default_hook = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {
-        usual(panic);
-        stderr::say(
+        default_hook(panic);
+        stderr::print(
             "error: this is a bug in joinder; please report the lines above. `joinder gc` removes what this run left behind",
         );
         #[expect(
@@ -100,89 +98,140 @@ fn end_on_panic() {
     }));
 }
 
-async fn dispatch(cli: Cli, called: kinder::InvokedAs) -> Ended {
-    match cli.command {
-        Command::Run(args) => run::run(args, OutputStyle::Joinder).await,
-        Command::Test(Test::Workflow(args)) => test::workflow(args).await,
-        Command::Test(Test::E2e(args)) => e2e::kubernetes(&args).await,
-        Command::Test(Test::E2eKubeadm(args)) => e2e::kubeadm(&args).await,
-        Command::Qualify(args) => qualify::qualify(args).await,
+async fn dispatch(command: Command, invoked_as: InvokedAs) -> CommandResult {
+    match command {
+        Command::Run(args) => run::run(&args, OutputStyle::Joinder).await,
+        Command::Qualify(args) => qualify::qualify(&args).await,
         Command::Lint { files, vars } => lint::lint(&files, &vars),
         Command::Migrate(args) => migrate::migrate(&args),
-        Command::Schema => schema::schema(),
-        Command::Build(Build::NodeImage(args)) => build::node_image(args).await,
-        Command::Build(Build::EtcdImage(args)) => build::etcd_image(args).await,
-        Command::Build(Build::CapiManagers(args)) => build::capi_managers(args).await,
-        Command::Build(Build::Base(_)) => build::base_image(),
-        Command::Build(Build::NodeImageVariant(args)) => variant::build(args, called).await,
-        Command::Create(Create::Cluster(args)) => create::cluster(args, called).await,
-        Command::Save(args) => fork::save(args).await,
-        Command::Fork(args) => fork::fork(args, called).await,
-        Command::Delete(Delete::Cluster {
-            cluster,
-            kubeconfig,
-        }) => delete::cluster(&cluster.name, kubeconfig.as_deref(), called).await,
-        Command::Delete(Delete::Clusters {
-            names,
-            all,
-            kubeconfig,
-        }) => delete::clusters(names, all, kubeconfig.as_deref(), called).await,
-        Command::Get(Get::Clusters(args)) => get::clusters(args.format(called.is_kinder())).await,
-        Command::Get(Get::Nodes { cluster, output }) => {
-            get::nodes(&cluster.name, output.format(called.is_kinder()), called).await
-        }
-        Command::Get(Get::Kubeconfig { cluster, internal }) => {
-            get::kubeconfig(&cluster.name, internal).await
-        }
-        Command::Get(Get::Runs { dir, output }) => {
-            runs::runs(&dir, output.format(called.is_kinder()))
-        }
-        Command::Get(Get::Workflows { name, output }) => {
-            get::workflows(name.as_deref(), output.format(called.is_kinder()))
-        }
-        Command::Get(Get::BuildArtifacts(args)) => variant::artifacts(args).await,
-        Command::Do(what) => action::act(what).await,
-        Command::Exec(args) => exec::exec(&args, called).await,
-        Command::Cp { cluster, from, to } => cp::cp(&cluster.name, &from, &to).await,
-        Command::Get(Get::KubeconfigPath { cluster }) => kinder::kubeconfig_path(&cluster.name),
-        Command::Version { .. } if called.is_kinder() => kinder::version(),
-        Command::Export(Export::Logs { cluster, dir }) => export::logs(&cluster.name, dir).await,
-        Command::Export(Export::Kubeconfig {
-            cluster,
-            kubeconfig,
-            internal,
-        }) => kubeconfig::export(&cluster.name, kubeconfig.as_deref(), internal, called).await,
-        Command::Watch(args) => watch::watch(&args).await,
-        Command::Advise { cluster, output } => advise::advise(&cluster.name, output).await,
+        Command::Schema => schema::print_schema(),
         Command::Report {
             dir,
             issue,
             rounds,
             compare,
-        } => report::report(dir.as_deref(), issue, &rounds, compare.as_deref()),
-        Command::Gc => gc::collect().await,
+        } => match dir {
+            None => report::print_ledger_table(&rounds),
+            Some(dir) if issue => report::print_issue(&dir),
+            Some(dir) => report::rebuild_report(&dir, compare.as_deref()),
+        },
+        Command::Watch(args) => watch::watch(&args).await,
+        Command::Advise { cluster, output } => advise::advise(&cluster.name, output).await,
+        Command::Test(command) => dispatch_test(command).await,
+
+        Command::Create(Create::Cluster(args)) => create::create_cluster(args, invoked_as).await,
+        Command::Save(args) => fork::save(&args).await,
+        Command::Fork(args) => fork::fork(&args, invoked_as).await,
+        Command::Get(command) => dispatch_get(command, invoked_as).await,
+        Command::Exec(args) => exec::exec(&args, invoked_as).await,
+        Command::Cp { cluster, from, to } => cp::copy(&cluster.name, &from, &to).await,
+        Command::Export(command) => dispatch_export(command, invoked_as).await,
+        Command::Delete(command) => dispatch_delete(command, invoked_as).await,
+        Command::Do(command) => action::run_action(command).await,
+
+        Command::Build(command) => dispatch_build(command, invoked_as).await,
         Command::Doctor { nodes, output } => doctor::doctor(nodes, output).await,
-        Command::Version { output } => version::version(output).await,
-        Command::Completion { shell } => help::completion(shell),
-        Command::Man { dir } => help::man(&dir),
+        Command::Gc => gc::collect_garbage().await,
+
+        Command::Version { .. } if invoked_as.is_kinder() => kinder::print_version(),
+        Command::Version { output } => version::print_version(output).await,
+        Command::Completion { shell } => help::print_completion(shell),
+        Command::Man { dir } => help::write_man_pages(&dir),
         Command::Agent {
             idle,
             balance,
             patience,
         } => {
             multiply_limits(patience);
-            let ended = match balance {
-                Some(port) => agent::balance(port).await,
-                None if idle => agent::idle().await,
-                None => agent::serve(tokio::io::stdin(), tokio::io::stdout()).await,
-            };
-            unexpected("the agent failed", ended).map(|()| Exit::Passed)
+            run_agent(idle, balance).await
         }
     }
 }
 
-fn unexpected<T>(what: &'static str, result: io::Result<T>) -> Result<T, Failure> {
-    result.map_err(|e| Exit::Unexpected.because(anyhow::Error::new(e).context(what)))
+async fn dispatch_test(command: Test) -> CommandResult {
+    match command {
+        Test::Workflow(args) => test::run_workflow(args).await,
+        Test::E2e(args) => e2e::run_kubernetes_suite(&args).await,
+        Test::E2eKubeadm(args) => e2e::run_kubeadm_suite(&args).await,
+    }
+}
+
+async fn dispatch_get(command: Get, invoked_as: InvokedAs) -> CommandResult {
+    let is_kinder = invoked_as.is_kinder();
+    match command {
+        Get::Clusters(output) => get::list_clusters(output.format(is_kinder)).await,
+        Get::Nodes { cluster, output } => {
+            get::list_nodes(&cluster.name, output.format(is_kinder), invoked_as).await
+        }
+        Get::Workflows {
+            name: Some(name), ..
+        } => get::print_example(&name),
+        Get::Workflows { name: None, output } => get::list_examples(output.format(is_kinder)),
+        Get::Runs { dir, output } => runs::list_runs(&dir, output.format(is_kinder)),
+        Get::BuildArtifacts(args) => variant::get_artifacts(&args).await,
+        Get::KubeconfigPath { cluster } => kinder::print_kubeconfig_path(&cluster.name),
+        Get::Kubeconfig { cluster, internal } => {
+            get::print_kubeconfig(&cluster.name, internal).await
+        }
+    }
+}
+
+async fn dispatch_export(command: Export, invoked_as: InvokedAs) -> CommandResult {
+    match command {
+        Export::Logs { cluster, dir } => export::export_logs(&cluster.name, dir).await,
+        Export::Kubeconfig {
+            cluster,
+            kubeconfig: file,
+            internal,
+        } => {
+            kubeconfig::export(&cluster.name, file.as_deref(), internal, invoked_as).await?;
+            Ok(Exit::Passed)
+        }
+    }
+}
+
+async fn dispatch_delete(command: Delete, invoked_as: InvokedAs) -> CommandResult {
+    match command {
+        Delete::Cluster {
+            cluster,
+            kubeconfig,
+        } => delete::delete_cluster(&cluster.name, kubeconfig.as_deref(), invoked_as).await,
+        Delete::Clusters {
+            names,
+            all,
+            kubeconfig,
+        } => {
+            let names = if all {
+                delete::all_cluster_names().await?
+            } else {
+                names
+            };
+            Ok(delete::delete_clusters(&names, kubeconfig.as_deref(), invoked_as).await)
+        }
+    }
+}
+
+async fn dispatch_build(command: Build, invoked_as: InvokedAs) -> CommandResult {
+    match command {
+        Build::NodeImage(args) => build::build_node_image(args).await,
+        Build::EtcdImage(args) => build::build_etcd_image(args).await,
+        Build::CapiManagers(args) => build::build_capi_managers(&args).await,
+        Build::Base(_) => build::refuse_base_image(),
+        Build::NodeImageVariant(args) => variant::build_variant(args, invoked_as).await,
+    }
+}
+
+async fn run_agent(idle: bool, load_balancer_port: Option<u16>) -> CommandResult {
+    let result = match load_balancer_port {
+        Some(port) => agent::balance(port).await,
+        None if idle => agent::idle().await,
+        None => agent::serve(tokio::io::stdin(), tokio::io::stdout()).await,
+    };
+
+    result
+        .context("the agent failed")
+        .map_err(|error| Exit::Unexpected.because(error))?;
+    Ok(Exit::Passed)
 }
 
 #[cfg(test)]
@@ -193,20 +242,21 @@ mod tests {
 
     #[test]
     fn a_panic_in_a_thread_is_an_unexpected_error() {
-        let this = std::env::current_exe().expect("this test");
-        let name = "cli::dispatch::tests::panics";
-        let ended = Command::new(this)
-            .args(["--exact", name, "--ignored"])
+        let test_program = std::env::current_exe().expect("this test");
+
+        let output = Command::new(test_program)
+            .args(["--exact", "cli::dispatch::tests::panics", "--ignored"])
             .output()
             .expect("it starts");
-        assert_eq!(ended.status.code(), Some(1));
-        assert!(String::from_utf8_lossy(&ended.stderr).contains("please report the lines above"));
+
+        assert_eq!(output.status.code(), Some(1));
+        assert!(String::from_utf8_lossy(&output.stderr).contains("please report the lines above"));
     }
 
     #[test]
     #[ignore = "ends the program that it runs in; the other test runs it"]
     fn panics() {
-        end_on_panic();
+        exit_on_panic();
         let _ = std::thread::spawn(|| panic!("a test's")).join();
     }
 }

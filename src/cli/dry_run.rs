@@ -1,149 +1,177 @@
-//! `--dry-run`: prints the plan.
+//! `--dry-run`: describes a plan.
 
 use std::fmt::Write;
 
+use crate::cluster::Topology;
 use crate::image::default_versions;
 use crate::plan::{Language, Plan, Task};
 use crate::sys::clock::human;
 use crate::workflow::{Choice, Discovery, Load};
 
 /// A workflow with its cluster, tasks and expectations.
-pub(super) fn describe(plan: &Plan) -> String {
-    let choice = Choice::of(&plan.choice);
-    let mut text = if plan.choice.is_empty() {
-        plan.file.clone()
-    } else {
-        format!("{} [{choice}]", plan.file)
-    };
-    if !plan.summary.trim().is_empty() {
-        let _ = write!(text, ": {}", plan.summary.trim_end());
-    }
+pub(super) fn describe_plan(plan: &Plan) -> String {
+    let mut text = format!("{}\n", title(plan));
     match &plan.language {
-        Language::V2 => describe_cluster(plan, &mut text),
+        Language::V2 => write_cluster(plan, &mut text),
         Language::V1 { artifacts } => {
-            drop(writeln!(text, "\n  artifacts: {}", artifacts.display()))
+            let _ = writeln!(text, "  artifacts: {}", artifacts.display());
         }
     }
+
     for warning in &plan.topology.warnings {
         let _ = writeln!(text, "  warning: {warning}");
     }
-    for known in &plan.known_bad {
+    for bug in &plan.known_bad {
         let _ = writeln!(
             text,
             "  known bad: task {:?} fails, {}",
-            known.fails.step, known.issue
+            bug.fails.step, bug.issue
         );
     }
     for task in &plan.tasks {
-        describe_task(task, "  ", &mut text);
+        write_task(task, "  ", &mut text);
     }
     text
 }
 
-fn describe_cluster(plan: &Plan, text: &mut String) {
-    let (spec, topology) = (&plan.cluster, &plan.topology);
-    let kubernetes = match (spec.kubernetes.as_deref(), &spec.image) {
-        (None, Some(_)) => "of the image",
-        (version, _) => version.unwrap_or(default_versions::kubernetes_minor()),
+fn title(plan: &Plan) -> String {
+    let mut title = plan.file.clone();
+    if !plan.choice.is_empty() {
+        let _ = write!(title, " [{}]", Choice::of(&plan.choice));
+    }
+    if !plan.summary.trim().is_empty() {
+        let _ = write!(title, ": {}", plan.summary.trim_end());
+    }
+    title
+}
+
+fn write_cluster(plan: &Plan, text: &mut String) {
+    let _ = writeln!(text, "  {}", describe_versions(plan));
+    let _ = writeln!(text, "  nodes: {}", container_names(&plan.topology));
+
+    if let Some(etcd) = &plan.topology.etcd {
+        for (flag, value) in &etcd.args {
+            let _ = writeln!(text, "  etcd --{flag}={value}");
+        }
+    }
+    if let Some(documents) = &plan.cluster.kubeadm {
+        let indented = documents.trim_end().replace('\n', "\n    ");
+        let _ = writeln!(
+            text,
+            "  kubeadm's configuration, changed by:\n    {indented}"
+        );
+    }
+    if let Some(load) = describe_load(&plan.load) {
+        let _ = writeln!(text, "  load: {load}");
+    }
+    if !plan.invariants.off.is_empty() {
+        let titles: Vec<&str> = plan
+            .invariants
+            .off
+            .iter()
+            .map(|invariant| invariant.title())
+            .collect();
+        let _ = writeln!(text, "  not judged: {}", titles.join(", "));
+    }
+}
+
+fn describe_versions(plan: &Plan) -> String {
+    let spec = &plan.cluster;
+    let image = match &spec.image {
+        Some(name) => format!(", image {name}"),
+        None => String::new(),
     };
-    let etcd = spec
-        .etcd
-        .version
-        .as_deref()
-        .map(|v| format!(", etcd {v}"))
-        .unwrap_or_default();
-    let image = spec
-        .image
-        .as_deref()
-        .map(|i| format!(", image {i}"))
-        .unwrap_or_default();
-    let nodes: Vec<&str> = topology.nodes.iter().map(|n| n.name.as_str()).collect();
-    let balancer = if topology.load_balancer {
-        format!(" {}", topology.load_balancer_name())
-    } else {
-        String::new()
+    if plan.topology.etcd.is_some() {
+        let version = spec
+            .etcd
+            .version
+            .as_deref()
+            .unwrap_or(default_versions::ETCD);
+        return format!("only etcd {version}{image}");
+    }
+
+    let kubernetes = match spec.kubernetes.as_deref() {
+        Some(version) => version,
+        None if spec.image.is_some() => "of the image",
+        None => default_versions::kubernetes_minor(),
     };
-    let discovery = match topology.discovery {
+    let etcd = match &spec.etcd.version {
+        Some(version) => format!(", etcd {version}"),
+        None => String::new(),
+    };
+    let discovery = match plan.topology.discovery {
         Discovery::File => "file",
         Discovery::Token => "token",
     };
-    let what = match &topology.etcd {
-        Some(_) => format!(
-            "only etcd {}{image}",
-            spec.etcd
-                .version
-                .as_deref()
-                .unwrap_or(default_versions::ETCD)
-        ),
-        None => format!("Kubernetes {kubernetes}{etcd}{image}, discovery by {discovery}"),
-    };
-    let _ = write!(text, "\n  {what}\n  nodes: {}{balancer}\n", nodes.join(" "));
-    for (name, value) in topology.etcd.iter().flat_map(|etcd| &etcd.args) {
-        let _ = writeln!(text, "  etcd --{name}={value}");
-    }
-    if let Some(documents) = &spec.kubeadm {
-        let _ = writeln!(
-            text,
-            "  kubeadm's configuration, changed by:\n    {}",
-            documents.trim_end().replace('\n', "\n    ")
-        );
-    }
-    text.push_str(&load(&plan.load));
-    if !plan.invariants.off.is_empty() {
-        let off: Vec<&str> = plan.invariants.off.iter().map(|one| one.title()).collect();
-        let _ = writeln!(text, "  not judged: {}", off.join(", "));
-    }
+    format!("Kubernetes {kubernetes}{etcd}{image}, discovery by {discovery}")
 }
 
-/// The load that joinder's own clients create, if the workflow sets it.
-fn load(load: &Load) -> String {
+fn container_names(topology: &Topology) -> String {
+    let nodes: Vec<&str> = topology
+        .nodes
+        .iter()
+        .map(|node| node.name.as_str())
+        .collect();
+    let mut names = nodes.join(" ");
+    if topology.load_balancer {
+        let _ = write!(names, " {}", topology.load_balancer_name());
+    }
+    names
+}
+
+/// The load that joinder's own clients create; `None` if it is the default.
+fn describe_load(load: &Load) -> Option<String> {
     if load.off {
-        return "  load: off\n".into();
+        return Some("off".into());
     }
     if *load == Load::default() {
-        return String::new();
+        return None;
     }
-    let preload = load
-        .preload
-        .map(|size| format!(", {size} written in advance"))
-        .unwrap_or_default();
-    format!(
-        "  load: {} writes per second and writer, values of {}{preload}\n",
+
+    let mut text = format!(
+        "{} writes per second and writer, values of {}",
         load.writes(),
         load.value()
-    )
+    );
+    if let Some(size) = load.preload {
+        let _ = write!(text, ", {size} written in advance");
+    }
+    Some(text)
 }
 
 /// A task, and the tasks of its group.
-fn describe_task(task: &Task, indent: &str, text: &mut String) {
-    let force = if task.force {
-        ", also after a failure"
-    } else {
-        ""
-    };
-    let ignored = if task.ignore_error {
-        ", its failure ignored"
-    } else {
-        ""
-    };
-    let when = task
-        .when
-        .as_ref()
-        .map(|when| format!(", only with {when}"))
-        .unwrap_or_default();
-    let (index, name, what) = (task.index, &task.name, task.step.describe());
+fn write_task(task: &Task, indent: &str, text: &mut String) {
     let _ = writeln!(
         text,
-        "{indent}{index}. {name}: {what} (at most {}{force}{ignored}{when})",
-        human(task.timeout.0)
+        "{indent}{}. {}: {} ({})",
+        task.index,
+        task.name,
+        task.step.describe(),
+        describe_task_options(task)
     );
+
+    let indent = format!("{indent}   ");
     for fault in &task.faults {
-        let _ = writeln!(text, "{indent}   fault {}: {}", fault.id, fault.describe());
+        let _ = writeln!(text, "{indent}fault {}: {}", fault.id, fault.describe());
     }
-    for wanted in task.expect.describe() {
-        let _ = writeln!(text, "{indent}   expect {wanted}");
+    for expectation in task.expect.describe() {
+        let _ = writeln!(text, "{indent}expect {expectation}");
     }
-    for inner in task.tasks() {
-        describe_task(inner, &format!("{indent}   "), text);
+    for inner_task in task.tasks() {
+        write_task(inner_task, &indent, text);
     }
+}
+
+fn describe_task_options(task: &Task) -> String {
+    let mut text = format!("at most {}", human(task.timeout.0));
+    if task.force {
+        text += ", also after a failure";
+    }
+    if task.ignore_error {
+        text += ", its failure ignored";
+    }
+    if let Some(condition) = &task.when {
+        let _ = write!(text, ", only with {condition}");
+    }
+    text
 }

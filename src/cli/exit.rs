@@ -1,6 +1,7 @@
 //! Exit codes, as documented in `docs/reference/exit-codes.md`.
 
 use std::error::Error;
+use std::fmt::Write as _;
 use std::io;
 use std::process::ExitCode;
 
@@ -9,8 +10,11 @@ use crate::cluster::node::NodeError;
 use crate::cluster::{CreateError, ForkError, InventoryError, KubeconfigError, SelectError};
 use crate::engine::RuntimeError;
 use crate::image::ImageError;
+use crate::qualify::QualifyError;
 use crate::record::RebuildError;
-use crate::runner::CaseResult;
+use crate::runner::{
+    CaseResult, Conclusion, InconclusivePolicy, LoadError, RunError, SetupError, TooManyRounds,
+};
 use crate::sys::signal::Caught;
 use crate::sys::wait::WaitError;
 
@@ -32,6 +36,7 @@ pub enum Exit {
     /// Something could not be observed.
     Inconclusive,
     /// All passed, but something could not be cleaned up.
+    // RENAME: Leftovers
     Left,
     /// All passed.
     Passed,
@@ -39,92 +44,19 @@ pub enum Exit {
     Remote(u8),
 }
 
-/// Why a command could not do its work: its exit code, and the message.
-#[derive(Debug)]
-pub(super) struct Failure(pub(super) Exit, pub(super) String);
-
-/// The result of a command.
-pub(super) type Ended = Result<Exit, Failure>;
-
-impl<E: Into<anyhow::Error>> From<E> for Failure {
-    fn from(error: E) -> Self {
-        let error = error.into();
-        classify(&error).because(error)
-    }
-}
-
-/// The machine, the engine or the cluster is not as the command needs it. For cases without an error type of their own.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(super) struct EnvironmentError(pub(super) String);
-
-/// The command line asks for something that cannot be done.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(super) struct UsageError(pub(super) String);
-
-/// Standard output or standard error cannot be written.
-#[derive(Debug, thiserror::Error)]
-#[error("cannot pass on the command's output")]
-pub(super) struct OutputError(#[source] pub(super) io::Error);
-
-/// The exit code of an error, by its type and those of its causes. An error that is not classified here is unexpected.
-fn classify(error: &anyhow::Error) -> Exit {
-    if error.is::<UsageError>() {
-        Exit::BadCommandLine
-    } else if error.is::<OutputError>() {
-        Exit::Unexpected
-    } else if error.is::<EnvironmentError>() || error.chain().any(is_from_environment) {
-        Exit::BadEnvironment
-    } else {
-        Exit::Unexpected
-    }
-}
-
-/// Whether the operating system, the engine, an image, a cluster or a stored run has caused the error.
-fn is_from_environment(error: &(dyn Error + 'static)) -> bool {
-    let is_from_system = error.is::<io::Error>()
-        || error.is::<nix::Error>()
-        || error.is::<WaitError>()
-        || error.is::<RebuildError>();
-    let is_from_engine = error.is::<RuntimeError>() || error.is::<ImageError>();
-    let is_from_node =
-        error.is::<NodeError>() || error.is::<AgentError>() || error.is::<SelectError>();
-    let is_from_cluster = error.is::<InventoryError>()
-        || error.is::<CreateError>()
-        || error.is::<ForkError>()
-        || error.is::<KubeconfigError>();
-
-    is_from_system || is_from_engine || is_from_node || is_from_cluster
-}
-
 impl Exit {
-    /// With an error and its causes as the message.
-    pub(super) fn because(self, error: impl Into<anyhow::Error>) -> Failure {
-        let error = error.into();
-        let mut text = format!("error: {error}");
-        for cause in error.chain().skip(1).map(ToString::to_string) {
-            if !text.contains(&cause) {
-                text = format!("{text}\n  caused by: {cause}");
-            }
-        }
-        Failure(self, text)
-    }
-
-    /// The exit code of a run: the first that applies.
-    pub fn of(result: &CaseResult, caught: Option<Caught>) -> Self {
-        match caught {
-            Some(caught) => Self::Signal(caught),
-            None if result.failed.is_some() => Self::Failed,
-            None if result.inconclusive => Self::Inconclusive,
-            None if result.left => Self::Left,
-            None => Self::Passed,
+    /// The exit code of a run with one case: the first that applies.
+    // RENAME: of_case
+    pub fn of(result: &CaseResult, signal: Option<Caught>) -> Self {
+        match signal {
+            Some(signal) => Self::Signal(signal),
+            None => result.conclusion(InconclusivePolicy::Report).into(),
         }
     }
 
     /// As kinder's users expect: any failure is 1.
     #[must_use]
-    pub fn as_kinder(self) -> Self {
+    pub(super) fn as_kinder(self) -> Self {
         if self.code() == 0 {
             Self::Passed
         } else {
@@ -132,7 +64,14 @@ impl Exit {
         }
     }
 
-    /// The number.
+    /// A failure with this exit code, and with an error and its causes as the message.
+    pub(super) fn because(self, error: impl Into<anyhow::Error>) -> Failure {
+        Failure {
+            exit: self,
+            message: describe_error("error: ", &error.into()),
+        }
+    }
+
     pub fn code(self) -> u8 {
         match self {
             Self::Signal(Caught::Interrupt) => 130,
@@ -156,6 +95,159 @@ impl From<Exit> for ExitCode {
     }
 }
 
+impl From<Conclusion> for Exit {
+    fn from(conclusion: Conclusion) -> Self {
+        match conclusion {
+            Conclusion::Passed => Self::Passed,
+            Conclusion::Leftovers => Self::Left,
+            Conclusion::Inconclusive => Self::Inconclusive,
+            Conclusion::Failed => Self::Failed,
+        }
+    }
+}
+
+pub(super) type CommandResult = Result<Exit, Failure>;
+
+/// Why a command could not do its work.
+#[derive(Debug)]
+pub(super) struct Failure {
+    pub(super) exit: Exit,
+    /// As it is printed, with its `error:`.
+    pub(super) message: String,
+}
+
+impl<E: Into<anyhow::Error>> From<E> for Failure {
+    fn from(error: E) -> Self {
+        let error = error.into();
+        let exit = classify(&error);
+
+        match error.downcast_ref() {
+            // each of their problems has its own `error:`
+            Some(LoadError::BadFiles(_)) => Self {
+                exit,
+                message: error.to_string(),
+            },
+            _ => exit.because(error),
+        }
+    }
+}
+
+/// An error after `prefix`, and those of its causes that it does not quote itself.
+pub(super) fn describe_error(prefix: &str, error: &anyhow::Error) -> String {
+    let mut text = format!("{prefix}{error}");
+    for cause in error.chain().skip(1).map(ToString::to_string) {
+        if !text.contains(&cause) {
+            let _ = write!(text, "\n  caused by: {cause}");
+        }
+    }
+    text
+}
+
+/// The machine, the engine or the cluster is not as the command needs it. For cases without an error type of their own.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct EnvironmentError(pub(super) String);
+
+/// The command line asks for something that cannot be done.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct UsageError(pub(super) String);
+
+/// Standard output or standard error cannot be written.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot pass on the command's output")]
+pub(super) struct OutputError(#[source] pub(super) io::Error);
+
+/// The exit code of an error, by its type and those of its causes. An error that is not classified here is unexpected.
+fn classify(error: &anyhow::Error) -> Exit {
+    if let Some(error) = error.downcast_ref() {
+        return classify_load_error(error);
+    }
+    if let Some(error) = error.downcast_ref() {
+        return classify_run_error(error);
+    }
+    if let Some(error) = error.downcast_ref() {
+        return classify_setup_error(error);
+    }
+    if let Some(error) = error.downcast_ref() {
+        return classify_qualify_error(error);
+    }
+
+    if error.is::<UsageError>() || error.is::<TooManyRounds>() {
+        Exit::BadCommandLine
+    } else if error.is::<OutputError>() {
+        Exit::Unexpected
+    } else if error.is::<EnvironmentError>() || error.chain().any(is_from_environment) {
+        Exit::BadEnvironment
+    } else {
+        Exit::Unexpected
+    }
+}
+
+fn classify_load_error(error: &LoadError) -> Exit {
+    match error {
+        LoadError::BadFiles(_) => Exit::BadFile,
+        LoadError::UnknownVariable { .. } => Exit::BadCommandLine,
+    }
+}
+
+fn classify_run_error(error: &RunError) -> Exit {
+    match error {
+        RunError::CreateRoot(_) | RunError::CreateArtifacts(_) => Exit::BadEnvironment,
+        RunError::Replan(_) => Exit::BadFile,
+    }
+}
+
+fn classify_setup_error(error: &SetupError) -> Exit {
+    match error {
+        SetupError::WrongUpgradeImage { .. } | SetupError::KubernetesProgramForEtcd { .. } => {
+            Exit::BadCommandLine
+        }
+        SetupError::Cluster(_)
+        | SetupError::Preflight(_)
+        | SetupError::Image(_)
+        | SetupError::UnsupportedImage { .. }
+        | SetupError::UnsupportedUpgrade { .. }
+        | SetupError::MissingUpgradeImage { .. }
+        | SetupError::UnreadableProgram { .. }
+        | SetupError::NotLinuxProgram { .. } => Exit::BadEnvironment,
+        SetupError::KubeadmDocuments { .. } => Exit::Unexpected,
+    }
+}
+
+fn classify_qualify_error(error: &QualifyError) -> Exit {
+    match error {
+        QualifyError::SameContents { .. }
+        | QualifyError::WrongVersion { .. }
+        | QualifyError::NotTheRelease { .. } => Exit::BadCommandLine,
+        QualifyError::Image(_)
+        | QualifyError::CreateFolder { .. }
+        | QualifyError::OpenFolder { .. }
+        | QualifyError::ShareLock(_)
+        | QualifyError::WaitForLock(_)
+        | QualifyError::ReadLedger(_)
+        | QualifyError::WriteFile { .. }
+        | QualifyError::FindOwnProgram(_) => Exit::BadEnvironment,
+    }
+}
+
+/// Whether the operating system, the engine, an image, a cluster or a stored run has caused the error.
+fn is_from_environment(error: &(dyn Error + 'static)) -> bool {
+    let is_from_system = error.is::<io::Error>()
+        || error.is::<nix::Error>()
+        || error.is::<WaitError>()
+        || error.is::<RebuildError>();
+    let is_from_engine = error.is::<RuntimeError>() || error.is::<ImageError>();
+    let is_from_node =
+        error.is::<NodeError>() || error.is::<AgentError>() || error.is::<SelectError>();
+    let is_from_cluster = error.is::<InventoryError>()
+        || error.is::<CreateError>()
+        || error.is::<ForkError>()
+        || error.is::<KubeconfigError>();
+
+    is_from_system || is_from_engine || is_from_node || is_from_cluster
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -175,47 +267,62 @@ mod tests {
     ];
 
     #[test]
-    fn the_page_lists_just_the_codes_that_there_are_in_their_order() {
-        let page = std::fs::read_to_string(concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/docs/reference/exit-codes.md"
-        ))
-        .expect("there");
-        let listed: Vec<u8> = page
-            .lines()
-            .filter_map(|line| line.strip_prefix("| ")?.split(' ').next()?.parse().ok())
-            .collect();
+    fn the_page_lists_exactly_the_exit_codes_in_their_order() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/reference/exit-codes.md");
+        let page = std::fs::read_to_string(path).expect("there");
+
+        let listed: Vec<u8> = page.lines().filter_map(number_in_first_column).collect();
+
         assert_eq!(listed, ALL.map(Exit::code));
         assert_eq!(Exit::Remote(7).code(), 7);
     }
 
+    fn number_in_first_column(line: &str) -> Option<u8> {
+        line.strip_prefix("| ")?.split(' ').next()?.parse().ok()
+    }
+
     #[test]
     fn the_first_that_applies_from_the_top_decides() {
-        let result = |failed: bool, inconclusive, left| CaseResult {
-            failed: failed.then(|| "join".to_owned()),
-            inconclusive,
-            left,
-            stopped: false,
+        let passed = CaseResult::default();
+        let with_leftovers = CaseResult {
+            left: true,
+            ..passed.clone()
         };
-        for (result, caught, code) in [
-            (result(false, false, false), None, 0),
-            (result(false, false, true), None, 101),
-            (result(false, true, true), None, 102),
-            (result(true, true, true), None, 100),
-            (result(true, false, true), Some(Caught::Interrupt), 130),
-            (result(false, false, false), Some(Caught::Terminate), 143),
+        let inconclusive = CaseResult {
+            inconclusive: true,
+            ..with_leftovers.clone()
+        };
+        let failed = CaseResult {
+            failed: Some("join".to_owned()),
+            ..with_leftovers.clone()
+        };
+        let failed_and_inconclusive = CaseResult {
+            inconclusive: true,
+            ..failed.clone()
+        };
+
+        for (result, signal, code) in [
+            (&passed, None, 0),
+            (&with_leftovers, None, 101),
+            (&inconclusive, None, 102),
+            (&failed_and_inconclusive, None, 100),
+            (&failed, Some(Caught::Interrupt), 130),
+            (&passed, Some(Caught::Terminate), 143),
         ] {
             assert_eq!(
-                Exit::of(&result, caught).code(),
+                Exit::of(result, signal).code(),
                 code,
-                "{result:?} {caught:?}"
+                "{result:?} {signal:?}"
             );
         }
     }
 
+    fn denied() -> io::Error {
+        io::ErrorKind::PermissionDenied.into()
+    }
+
     #[test]
     fn only_a_classified_error_blames_the_user_or_the_environment() {
-        let denied = || io::Error::from(io::ErrorKind::PermissionDenied);
         let not_json = serde_json::from_str::<u8>("x").expect_err("it is no number");
 
         let cases: [(anyhow::Error, u8); 8] = [
@@ -247,8 +354,8 @@ mod tests {
             ),
         ];
         for (error, code) in cases {
-            let Failure(exit, text) = error.into();
-            assert_eq!(exit.code(), code, "{text}");
+            let failure = Failure::from(error);
+            assert_eq!(failure.exit.code(), code, "{}", failure.message);
         }
     }
 }

@@ -1,23 +1,26 @@
 //! `joinder export logs`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use super::{ATTACH, Ended, Exit, engine, stderr, stdout};
-use crate::cluster;
+use super::connect::{attach_cluster, connect_runtime};
+use super::{CommandResult, Exit, stderr, stdout};
+use crate::runner::ARTIFACTS_ROOT;
 
-pub(super) async fn logs(name: &str, dir: Option<PathBuf>) -> Ended {
-    let dir = dir.unwrap_or_else(|| PathBuf::from("_artifacts").join(format!("logs-{name}")));
-    let missing = cluster::attach(&engine().await?, name, ATTACH)
+pub(super) async fn export_logs(name: &str, dir: Option<PathBuf>) -> CommandResult {
+    let dir = dir.unwrap_or_else(|| Path::new(ARTIFACTS_ROOT).join(format!("logs-{name}")));
+    let runtime = connect_runtime().await?;
+    let errors = attach_cluster(&runtime, name)
         .await?
         .export_logs(&dir)
         .await;
-    let shown = stdout::write(&format!("{}\n", dir.display()));
-    if missing.is_empty() {
-        return shown;
+
+    let print_result = stdout::print_text(&format!("{}\n", dir.display()));
+    if errors.is_empty() {
+        return print_result;
     }
-    stderr::say(&format!(
+    stderr::print(&format!(
         "error: some logs could not be read:\n  {}",
-        missing.join("\n  ")
+        errors.join("\n  ")
     ));
     Ok(Exit::Failed)
 }

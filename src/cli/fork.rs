@@ -1,5 +1,6 @@
 //! `joinder save` and `joinder fork`.
 
+use std::fmt::Write as _;
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -7,17 +8,21 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow};
 use clap::Args;
 
-use super::arg_parsers::path;
+use super::arg_parsers::parse_path;
 use super::args::NameArgs;
-use super::case_setup::REMOVAL;
-use super::{ATTACH, Ended, Exit, Failure, InvokedAs, Signals, doctor, kubeconfig, stderr};
+use super::connect::attach_cluster;
+use super::run::RUN_ID_LENGTH;
+use super::{CommandResult, Exit, Failure, InvokedAs, Signals, doctor, kubeconfig, stderr};
 use crate::cluster::node::Overrides;
 use crate::cluster::{self, Creation, Saved};
+use crate::engine::Runtime;
 use crate::engine::label::{self, Lifetime};
+use crate::runner::REMOVAL_TIMEOUT;
 use crate::state::Bus;
 use crate::sys::clock::{Stamp, human};
 use crate::sys::random;
 use crate::sys::shell::quoted;
+use crate::sys::stop::Stop;
 
 #[derive(Debug, Args)]
 #[command(
@@ -27,7 +32,7 @@ pub(super) struct SaveArgs {
     #[command(flatten)]
     cluster: NameArgs,
     /// A folder that does not exist yet
-    #[arg(value_parser = path)]
+    #[arg(value_parser = parse_path)]
     dir: PathBuf,
 }
 
@@ -37,51 +42,50 @@ pub(super) struct SaveArgs {
 )]
 pub(super) struct ForkArgs {
     /// A folder that `joinder save` has written
-    #[arg(value_parser = path)]
+    #[arg(value_parser = parse_path)]
     dir: PathBuf,
     /// Add the fork to this kubeconfig and make it the current context [default: $KUBECONFIG, else ~/.kube/config]
-    #[arg(long, value_name = "FILE", value_parser = path)]
+    #[arg(long, value_name = "FILE", value_parser = parse_path)]
     kubeconfig: Option<PathBuf>,
 }
 
-pub(super) async fn save(
-    SaveArgs {
-        cluster: NameArgs { name },
-        dir,
-    }: SaveArgs,
-) -> Ended {
-    let shown = dir.display().to_string();
-    if dir.symlink_metadata().is_ok() {
+pub(super) async fn save(args: &SaveArgs) -> CommandResult {
+    let name = &args.cluster.name;
+    let dir = args.dir.display().to_string();
+    if args.dir.symlink_metadata().is_ok() {
         return Err(Exit::BadCommandLine.because(anyhow!(
-            "{shown} already exists; remove it, or name another folder"
+            "{dir} already exists; remove it, or name another folder"
         )));
     }
+
     let signals = Signals::listen();
-    let runtime = signals.runtime().await?;
-    let cluster = cluster::attach(&runtime, &name, ATTACH).await?;
+    let runtime = signals.connect_runtime().await?;
+    let cluster = attach_cluster(&runtime, name).await?;
     let saved = Saved::describe(&cluster, runtime.as_ref()).await?;
-    let unfinished = private_folder(&dir).with_context(|| format!("cannot create {shown}"))?;
-    stderr::say(&format!(
+
+    let unfinished =
+        create_private_folder(&args.dir).with_context(|| format!("cannot create {dir}"))?;
+    stderr::print(&format!(
         "restarting the nodes of cluster {name} to copy their files"
     ));
-    signals.end(
-        saved
-            .write(&cluster, runtime.as_ref(), unfinished.path(), &signals.stop)
-            .await,
-    )?;
-    std::fs::rename(&unfinished, &dir).with_context(|| format!("cannot create {shown}"))?;
-    stderr::say(&format!(
+    let result = saved
+        .write(&cluster, runtime.as_ref(), unfinished.path(), &signals.stop)
+        .await;
+    signals.apply_to_result(result)?;
+    std::fs::rename(&unfinished, &args.dir).with_context(|| format!("cannot create {dir}"))?;
+
+    stderr::print(&format!(
         "cluster {name} is saved and runs again. To return to this state:\n"
     ));
-    stderr::say(&format!(
+    stderr::print(&format!(
         "joinder delete cluster --name {name}\njoinder fork {}",
-        quoted(&shown)
+        quoted(&dir)
     ));
     Ok(Exit::Passed)
 }
 
 /// A temporary folder that can be renamed to `dir` once it is complete.
-fn private_folder(dir: &Path) -> std::io::Result<tempfile::TempDir> {
+fn create_private_folder(dir: &Path) -> std::io::Result<tempfile::TempDir> {
     let parent = dir.parent().unwrap_or(dir);
     std::fs::create_dir_all(parent)?;
     tempfile::Builder::new()
@@ -90,61 +94,78 @@ fn private_folder(dir: &Path) -> std::io::Result<tempfile::TempDir> {
         .tempdir_in(parent)
 }
 
-pub(super) async fn fork(args: ForkArgs, called: InvokedAs) -> Ended {
-    let saved = Saved::read(&args.dir).map_err(|e| {
+pub(super) async fn fork(args: &ForkArgs, invoked_as: InvokedAs) -> CommandResult {
+    let saved = Saved::read(&args.dir).map_err(|error| {
         Exit::BadFile.because(anyhow!(
-            "{e}\nhint: `joinder save DIR` writes a folder to fork"
+            "{error}\nhint: `joinder save DIR` writes a folder to fork"
         ))
     })?;
-    let (began, signals) = (Stamp::now(), Signals::listen());
-    let runtime = signals.runtime().await?;
+
+    let started = Stamp::now();
+    let signals = Signals::listen();
+    let runtime = signals.connect_runtime().await?;
     let (topology, images) = saved.plan(runtime.as_ref()).await?;
     doctor::preflight(runtime.as_ref(), &topology).await?;
-    stderr::say(&format!(
+
+    stderr::print(&format!(
         "starting a fork of cluster {}, Kubernetes {}, saved at {:.0}",
         saved.name, saved.kubernetes, saved.time
     ));
-    let run = format!("fork-{}", random::word(8)?);
-    let creation = Creation {
+    let run_id = format!("fork-{}", random::word(RUN_ID_LENGTH)?);
+    let options = Creation {
         topology: &topology,
         images: &images,
         overrides: &Overrides {
-            saved: Some(args.dir),
+            saved: Some(args.dir.clone()),
             ..Overrides::default()
         },
-        run: &run,
+        run: &run_id,
         lifetime: Lifetime::Kept,
         kubeconfig: None,
         runtime: &runtime,
         events: &Bus::new(),
         stop: &signals.stop,
     };
-    let started = start(&saved, &creation).await;
-    if started.is_err() {
-        let gone = cluster::remove(
-            runtime.as_ref(),
-            &[format!("{}={run}", label::RUN)],
-            REMOVAL,
-            &signals.stop.hard,
-        )
-        .await;
-        stderr::after_removal(&gone.left);
+    let result = start_fork(&saved, &options).await;
+    if result.is_err() {
+        remove_failed_fork(runtime.as_ref(), &run_id, &signals.stop).await;
     }
-    let [api, all] = [signals.end(started)?, Stamp::now()].map(|time| human(time.since(began)));
-    stderr::say(&format!(
-        "the fork is ready after {all}; its API answered after {api}"
+    let api_ready = signals.apply_to_result(result)?;
+
+    stderr::print(&format!(
+        "the fork is ready after {}; its API answered after {}",
+        human(Stamp::now().since(started)),
+        human(api_ready.since(started))
     ));
-    let exported = kubeconfig::export(&saved.name, args.kubeconfig.as_deref(), false, called).await;
-    let hint = format!(
-        "the fork runs; `joinder export kubeconfig --name {}` tries this again",
-        saved.name
-    );
-    exported.map_err(|Failure(exit, why)| Failure(exit, format!("{why}\nhint: {hint}")))
+    export_kubeconfig(&saved.name, args.kubeconfig.as_deref(), invoked_as).await
 }
 
-/// Returns when an API server was first ready.
-async fn start(saved: &Saved, creation: &Creation<'_>) -> anyhow::Result<Stamp> {
-    let cluster = cluster::create(creation).await?;
+/// Waits until the fork is ready, and returns the time at which an API server first was.
+async fn start_fork(saved: &Saved, options: &Creation<'_>) -> anyhow::Result<Stamp> {
+    let cluster = cluster::create(options).await?;
     cluster.balance().await?;
-    Ok(saved.wait_until_ready(&cluster, creation.stop).await?)
+    Ok(saved.wait_until_ready(&cluster, options.stop).await?)
+}
+
+async fn remove_failed_fork(runtime: &dyn Runtime, run_id: &str, stop: &Stop) {
+    let labels = [format!("{}={run_id}", label::RUN)];
+    let removal = cluster::remove(runtime, &labels, REMOVAL_TIMEOUT, &stop.hard).await;
+    stderr::report_leftovers(&removal.left);
+}
+
+async fn export_kubeconfig(
+    name: &str,
+    file: Option<&Path>,
+    invoked_as: InvokedAs,
+) -> CommandResult {
+    let Err(error) = kubeconfig::export(name, file, false, invoked_as).await else {
+        return Ok(Exit::Passed);
+    };
+
+    let mut failure = Failure::from(error);
+    let _ = write!(
+        failure.message,
+        "\nhint: the fork runs; `joinder export kubeconfig --name {name}` tries this again"
+    );
+    Err(failure)
 }

@@ -1,21 +1,22 @@
 //! `joinder gc`: removes what crashed joinder processes left behind.
 
-use super::case_setup::REMOVAL;
-use super::{Ended, Signals, stderr};
+use super::{CommandResult, Signals, stderr};
 use crate::cluster::{self, GarbageReport, UncertainRun};
+use crate::runner::REMOVAL_TIMEOUT;
 use crate::sys::shell::quoted;
 
-pub(super) async fn collect() -> Ended {
+pub(super) async fn collect_garbage() -> CommandResult {
     let signals = Signals::listen();
-    let runtime = signals.runtime().await?;
-    let report = signals
-        .end(cluster::collect_garbage(runtime.as_ref(), REMOVAL, &signals.stop.hard).await)?;
+    let runtime = signals.connect_runtime().await?;
+    let result =
+        cluster::collect_garbage(runtime.as_ref(), REMOVAL_TIMEOUT, &signals.stop.hard).await;
+    let report = signals.apply_to_result(result)?;
 
-    stderr::say(&describe(&report));
-    Ok(stderr::after_removal(&report.left))
+    stderr::print(&describe_report(&report));
+    Ok(stderr::report_leftovers(&report.left))
 }
 
-fn describe(report: &GarbageReport) -> String {
+fn describe_report(report: &GarbageReport) -> String {
     let result = if !report.removed.is_empty() {
         format!("removed {}", report.removed.join(", "))
     } else if report.left.is_empty() && report.uncertain.is_empty() {
@@ -29,34 +30,34 @@ fn describe(report: &GarbageReport) -> String {
     paragraphs.join("\n")
 }
 
-fn describe_uncertain(
-    UncertainRun {
-        run,
-        cluster,
-        labels,
-        reason,
-    }: &UncertainRun,
-) -> String {
-    let (objects, commands) = if let Some(name) = cluster {
-        (
-            format!("cluster {name}"),
-            format!("joinder delete cluster --name {}", quoted(name)),
-        )
-    } else {
-        let filters = labels
-            .each_ref()
-            .map(|label| format!("--filter {}", quoted(&format!("label={label}"))))
-            .join(" ");
-        let containers = format!("docker ps -aq {filters} | xargs -r docker rm -f -v");
-        let volumes = format!("docker volume ls -q {filters} | xargs -r docker volume rm");
-        (
-            "the objects".to_owned(),
-            format!("{containers}\n    {volumes}"),
-        )
+fn describe_uncertain(uncertain: &UncertainRun) -> String {
+    let objects = match &uncertain.cluster {
+        Some(name) => format!("cluster {name}"),
+        None => "the objects".to_owned(),
     };
     format!(
-        "left alone: {objects} of run {run}, which may still be going: {reason}\n  if you know that it has ended:\n    {commands}"
+        "left alone: {objects} of run {}, which may still be going: {}\n  if you know that it has ended:\n    {}",
+        uncertain.run,
+        uncertain.reason,
+        removal_commands(uncertain).join("\n    ")
     )
+}
+
+fn removal_commands(uncertain: &UncertainRun) -> Vec<String> {
+    if let Some(name) = &uncertain.cluster {
+        return vec![format!("joinder delete cluster --name {}", quoted(name))];
+    }
+
+    let filters: Vec<String> = uncertain
+        .labels
+        .iter()
+        .map(|label| format!("--filter {}", quoted(&format!("label={label}"))))
+        .collect();
+    let filters = filters.join(" ");
+    vec![
+        format!("docker ps -aq {filters} | xargs -r docker rm -f -v"),
+        format!("docker volume ls -q {filters} | xargs -r docker volume rm"),
+    ]
 }
 
 #[cfg(test)]
@@ -64,17 +65,19 @@ mod tests {
     use super::*;
     use crate::sys::owner::Uncertainty;
 
-    #[test]
-    fn what_is_left_alone_is_named_with_the_command_that_removes_it() {
-        let uncertain = |cluster: Option<&str>| UncertainRun {
+    fn uncertain_run(cluster: Option<&str>) -> UncertainRun {
+        UncertainRun {
             run: "r1".into(),
             cluster: cluster.map(str::to_owned),
             labels: ["run=r1".into(), "owner=a b".into()],
             reason: Uncertainty::OtherKernel,
-        };
+        }
+    }
 
-        let text = describe(&GarbageReport {
-            uncertain: vec![uncertain(Some("a;b")), uncertain(None)],
+    #[test]
+    fn what_is_left_alone_is_named_with_the_command_that_removes_it() {
+        let text = describe_report(&GarbageReport {
+            uncertain: vec![uncertain_run(Some("a;b")), uncertain_run(None)],
             ..GarbageReport::default()
         });
 

@@ -6,131 +6,39 @@ use std::path::Path;
 use anyhow::anyhow;
 use serde_json::{Value, json};
 
-use super::args::VarArgs;
-use super::{
-    ATTACH, Ended, Exit, InvokedAs, Output, engine, images, load_workflows, stderr, stdout,
-};
+use super::connect::{attach_cluster, connect_runtime};
+use super::stdout::Printout;
+use super::{CommandResult, Exit, InvokedAs, OutputFormat, stderr, stdout};
 use crate::cluster::{self, Found};
 use crate::engine::{Container, label};
 use crate::image::Published;
+use crate::runner::{base_request, load_workflows, unpublished_needs};
 use crate::workflow::{example, examples};
 
-pub(super) async fn clusters(output: Output) -> Ended {
-    let all = cluster::clusters(engine().await?.as_ref()).await?;
-    if all.is_empty() && matches!(output, Output::Name | Output::Table) {
-        stderr::say("no clusters");
+pub(super) async fn list_clusters(format: OutputFormat) -> CommandResult {
+    let runtime = connect_runtime().await?;
+    let clusters = cluster::clusters(runtime.as_ref()).await?;
+    if clusters.is_empty() && format.is_text() {
+        stderr::print("no clusters");
     }
-    let running = |c: &Found| c.nodes.iter().filter(|n| n.state == "running").count();
-    let rows = all.iter().map(|c| {
-        [
-            c.name.clone(),
-            c.nodes.len().to_string(),
-            format!("{} running", running(c)),
-            c.run.clone(),
-        ]
-    });
-    stdout::rows(
-        output,
-        ["NAME", "NODES", "STATE", "RUN"],
-        rows.collect(),
-        &all.iter().map(cluster_json).collect(),
-    )
+
+    let rows = clusters.iter().map(cluster_row).collect();
+    let data = clusters.iter().map(cluster_json).collect();
+    Printout::table(["NAME", "NODES", "STATE", "RUN"], rows, data).print(format)
 }
 
-pub(super) async fn nodes(name: &str, output: Output, called: InvokedAs) -> Ended {
-    let Found {
-        nodes,
-        load_balancer,
-        external_etcd,
-        ..
-    } = &cluster::find(engine().await?.as_ref(), name).await?;
-    let all: Vec<&Container> = match called {
-        InvokedAs::Joinder => nodes
-            .iter()
-            .chain(load_balancer)
-            .chain(external_etcd)
-            .collect(),
-        InvokedAs::Kinder => external_etcd
-            .iter()
-            .chain(load_balancer)
-            .chain(nodes)
-            .collect(),
-    };
-    let address = |n: &Container| n.address.map(|a| a.to_string()).unwrap_or_default();
-    let rows = all
+fn cluster_row(cluster: &Found) -> [String; 4] {
+    let running = cluster
+        .nodes
         .iter()
-        .map(|n| [n.name.clone(), role(n), n.state.clone(), address(n)]);
-    stdout::rows(
-        output,
-        ["NAME", "ROLE", "STATE", "ADDRESS"],
-        rows.collect(),
-        &all.iter().map(|n| node_json(n)).collect(),
-    )
-}
-
-pub(super) async fn kubeconfig(name: &str, internal: bool) -> Ended {
-    stdout::verbatim(
-        &cluster::attach(&engine().await?, name, ATTACH)
-            .await?
-            .kubeconfig(internal)
-            .await?,
-    )
-}
-
-/// The examples that are part of joinder, or the text of one.
-pub(super) fn workflows(name: Option<&Path>, output: Output) -> Ended {
-    if let Some(name) = name {
-        return stdout::verbatim(&example(name).map_err(|hint| {
-            Exit::BadCommandLine.because(anyhow!("no example {}; {hint}", name.display()))
-        })?);
-    }
-
-    let published = Published::load()?;
-    let request = load_workflows::request(&VarArgs::default());
-    let mut rows = Vec::new();
-    let mut entries = Vec::new();
-    for (name, text) in examples() {
-        let summary = text
-            .lines()
-            .find_map(|line| line.strip_prefix("summary: "))
-            .unwrap_or_default()
-            .to_owned();
-        let loaded = load_workflows::load(&[name.clone().into()], &request)?;
-        let needs = images::needs(
-            loaded.iter().flat_map(|(_, loaded)| &loaded.plans),
-            &published,
-        );
-
-        entries.push(json!({"name": name, "summary": summary, "needs": needs}));
-        rows.push([name, summary, needs.join(", ")]);
-    }
-
-    let notes = notes_on_needs(&rows);
-    let shown = stdout::rows(output, ["NAME", "SUMMARY", "NEEDS"], rows, &entries.into());
-    if output == Output::Name && !notes.is_empty() {
-        stderr::say(&format!(
-            "\nSome need more than the published node images. joinder downloads releases and etcd by itself.\n{notes}"
-        ));
-    }
-    shown
-}
-
-/// A line for each different need, with the examples that have it.
-fn notes_on_needs(rows: &[[String; 3]]) -> String {
-    let mut names_by_needs: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for [name, _, needs] in rows.iter().filter(|[_, _, needs]| !needs.is_empty()) {
-        names_by_needs.entry(needs).or_default().push(name);
-    }
-
-    let lines: Vec<String> = names_by_needs
-        .iter()
-        .map(|(needs, names)| format!("  {}: {needs}", names.join(", ")))
-        .collect();
-    lines.join("\n")
-}
-
-fn role(node: &Container) -> String {
-    node.labels.get(label::ROLE).cloned().unwrap_or_default()
+        .filter(|node| node.state == "running")
+        .count();
+    [
+        cluster.name.clone(),
+        cluster.nodes.len().to_string(),
+        format!("{running} running"),
+        cluster.run.clone(),
+    ]
 }
 
 fn cluster_json(cluster: &Found) -> Value {
@@ -138,6 +46,147 @@ fn cluster_json(cluster: &Found) -> Value {
     json!({"name": cluster.name, "run": cluster.run, "owner": cluster.owner, "nodes": nodes})
 }
 
+pub(super) async fn list_nodes(
+    name: &str,
+    format: OutputFormat,
+    invoked_as: InvokedAs,
+) -> CommandResult {
+    let runtime = connect_runtime().await?;
+    let Found {
+        nodes,
+        load_balancer,
+        external_etcd,
+        ..
+    } = cluster::find(runtime.as_ref(), name).await?;
+    let containers: Vec<Container> = match invoked_as {
+        InvokedAs::Joinder => nodes
+            .into_iter()
+            .chain(load_balancer)
+            .chain(external_etcd)
+            .collect(),
+        InvokedAs::Kinder => external_etcd
+            .into_iter()
+            .chain(load_balancer)
+            .chain(nodes)
+            .collect(),
+    };
+
+    let rows = containers.iter().map(node_row).collect();
+    let data = containers.iter().map(node_json).collect();
+    Printout::table(["NAME", "ROLE", "STATE", "ADDRESS"], rows, data).print(format)
+}
+
+fn node_row(node: &Container) -> [String; 4] {
+    let address = node
+        .address
+        .map(|address| address.to_string())
+        .unwrap_or_default();
+    [
+        node.name.clone(),
+        node_role(node),
+        node.state.clone(),
+        address,
+    ]
+}
+
 fn node_json(node: &Container) -> Value {
-    json!({"name": node.name, "role": role(node), "state": node.state, "address": node.address, "image": node.image})
+    json!({
+        "name": node.name,
+        "role": node_role(node),
+        "state": node.state,
+        "address": node.address,
+        "image": node.image,
+    })
+}
+
+fn node_role(node: &Container) -> String {
+    node.labels.get(label::ROLE).cloned().unwrap_or_default()
+}
+
+pub(super) async fn print_kubeconfig(name: &str, internal: bool) -> CommandResult {
+    let runtime = connect_runtime().await?;
+    let cluster = attach_cluster(&runtime, name).await?;
+    stdout::print_verbatim(&cluster.kubeconfig(internal).await?)
+}
+
+pub(super) fn print_example(name: &Path) -> CommandResult {
+    match example(name) {
+        Ok(text) => stdout::print_verbatim(&text),
+        Err(hint) => {
+            Err(Exit::BadCommandLine.because(anyhow!("no example {}; {hint}", name.display())))
+        }
+    }
+}
+
+/// A workflow that is part of joinder.
+struct Example {
+    name: String,
+    summary: String,
+    /// What it needs in addition to the published node images.
+    needs: Vec<String>,
+}
+
+impl Example {
+    fn row(&self) -> [String; 3] {
+        [
+            self.name.clone(),
+            self.summary.clone(),
+            self.needs.join(", "),
+        ]
+    }
+
+    fn json(&self) -> Value {
+        json!({"name": self.name, "summary": self.summary, "needs": self.needs})
+    }
+}
+
+pub(super) fn list_examples(format: OutputFormat) -> CommandResult {
+    let examples = load_examples()?;
+    let rows = examples.iter().map(Example::row).collect();
+    let data = examples.iter().map(Example::json).collect();
+    let print_result = Printout::table(["NAME", "SUMMARY", "NEEDS"], rows, data).print(format);
+
+    let needs = summarize_needs(&examples);
+    if format == OutputFormat::Name && !needs.is_empty() {
+        stderr::print(&format!(
+            "\nSome need more than the published node images. joinder downloads releases and etcd by itself.\n{needs}"
+        ));
+    }
+    print_result
+}
+
+fn load_examples() -> anyhow::Result<Vec<Example>> {
+    let published = Published::load()?;
+    let request = base_request(&[]);
+
+    let mut loaded = Vec::new();
+    for (name, text) in examples() {
+        let summary = text.lines().find_map(|line| line.strip_prefix("summary: "));
+        let files = load_workflows(&[name.clone().into()], &request)?;
+        let plans = files.iter().flat_map(|file| &file.contents.plans);
+
+        loaded.push(Example {
+            name,
+            summary: summary.unwrap_or_default().to_owned(),
+            needs: unpublished_needs(plans, &published),
+        });
+    }
+    Ok(loaded)
+}
+
+/// A line for each different need, with the examples that have it.
+fn summarize_needs(examples: &[Example]) -> String {
+    let mut names_by_needs: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for example in examples.iter().filter(|example| !example.needs.is_empty()) {
+        names_by_needs
+            .entry(example.needs.join(", "))
+            .or_default()
+            .push(&example.name);
+    }
+
+    let lines: Vec<String> = names_by_needs
+        .iter()
+        .map(|(needs, names)| format!("  {}: {needs}", names.join(", ")))
+        .collect();
+    lines.join("\n")
 }

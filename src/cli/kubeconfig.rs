@@ -11,8 +11,8 @@ use anyhow::{Context, bail};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use super::{ATTACH, Ended, EnvironmentError, Exit, InvokedAs, engine, stderr};
-use crate::cluster;
+use super::connect::{attach_cluster, connect_runtime};
+use super::{EnvironmentError, InvokedAs, stderr};
 use crate::sys::file::{replaceable, write_atomic};
 use crate::sys::wait::{Attempt, Patience, wait};
 use crate::sys::{env, input};
@@ -21,162 +21,193 @@ use crate::sys::{env, input};
 const MAX_BYTES: u64 = 256 << 20;
 
 /// Other programs hold the lock only for one read and one write.
-const LOCK: Duration = Duration::from_secs(3);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(3);
+const LOCK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// `joinder export kubeconfig`.
+/// The lists of named entries, and the key inside each entry.
+const ENTRY_LISTS: [(&str, &str); 3] = [
+    ("clusters", "cluster"),
+    ("users", "user"),
+    ("contexts", "context"),
+];
+
+/// Adds a cluster to the user's kubeconfig, and makes it the current context.
 pub(super) async fn export(
-    name: &str,
+    cluster_name: &str,
     file: Option<&Path>,
     internal: bool,
-    called: InvokedAs,
-) -> Ended {
-    let entry = called.context(name);
-    let own = cluster::attach(&engine().await?, name, ATTACH)
-        .await?
-        .kubeconfig(internal)
-        .await?;
-    let own = parse(&own).context(EnvironmentError("cannot parse kubeadm's kubeconfig".into()))?;
-    let path = to_merge_into(&paths(file)?);
-    change(&path, |there| merge(there, &own, &entry).map(Some)).await?;
-    stderr::say(&format!(
-        "context {entry} was added to {} and is now the current one",
+    invoked_as: InvokedAs,
+) -> anyhow::Result<()> {
+    let admin_config = read_admin_config(cluster_name, internal).await?;
+    let context_name = invoked_as.context_name(cluster_name);
+
+    let path = file_to_merge_into(&user_files(file)?);
+    edit_file(&path, |config| {
+        merge(config, &admin_config, &context_name).map(Some)
+    })
+    .await?;
+    stderr::print(&format!(
+        "context {context_name} was added to {} and is now the current one",
         path.display()
     ));
-    Ok(Exit::Passed)
+    Ok(())
+}
+
+async fn read_admin_config(cluster_name: &str, internal: bool) -> anyhow::Result<Value> {
+    let runtime = connect_runtime().await?;
+    let cluster = attach_cluster(&runtime, cluster_name).await?;
+    let text = cluster.kubeconfig(internal).await?;
+    parse_config(&text).context(EnvironmentError("cannot parse kubeadm's kubeconfig".into()))
 }
 
 /// Removes the entries of a deleted cluster from all of the user's files.
-pub(super) async fn forget(entry: &str, file: Option<&Path>) -> anyhow::Result<()> {
+pub(super) async fn remove_entries(context_name: &str, file: Option<&Path>) -> anyhow::Result<()> {
     // Without HOME there is no file to change.
-    let Ok(paths) = paths(file) else {
+    let Ok(paths) = user_files(file) else {
         return Ok(());
     };
+
     for path in paths.iter().filter(|path| path.is_file()) {
         // Checked without the lock first: usually nothing has to change, and the user may not be allowed to lock.
         let text = input::read_to_string(path, MAX_BYTES).unwrap_or_default();
-        if text.contains(entry) {
-            change(path, |there| Ok(without(there, entry))).await?;
+        if text.contains(context_name) {
+            edit_file(path, |config| Ok(without_entries(config, context_name))).await?;
         }
     }
     Ok(())
 }
 
 /// The files that kubectl reads.
-fn paths(explicit: Option<&Path>) -> anyhow::Result<Vec<PathBuf>> {
-    of(
-        explicit,
-        env::var("KUBECONFIG").as_deref(),
-        env::var("HOME").as_deref(),
-    )
-    .ok_or_else(|| {
+fn user_files(explicit: Option<&Path>) -> Result<Vec<PathBuf>, EnvironmentError> {
+    let path_list = env::var("KUBECONFIG");
+    let home = env::var("HOME");
+
+    choose_files(explicit, path_list.as_deref(), home.as_deref()).ok_or_else(|| {
         EnvironmentError(
             "neither KUBECONFIG nor HOME is set; name the file with --kubeconfig".into(),
         )
-        .into()
     })
 }
 
-fn of(explicit: Option<&Path>, list: Option<&str>, home: Option<&str>) -> Option<Vec<PathBuf>> {
+/// The explicit file, else those in `path_list`, else the default below `home`.
+fn choose_files(
+    explicit: Option<&Path>,
+    path_list: Option<&str>,
+    home: Option<&str>,
+) -> Option<Vec<PathBuf>> {
     // `--kubeconfig ""` means not set, as with Go's flags
-    if let Some(path) = explicit.filter(|path| !path.as_os_str().is_empty()) {
+    if let Some(path) = explicit
+        && !path.as_os_str().is_empty()
+    {
         return Some(vec![path.to_owned()]);
     }
-    let mut all: Vec<PathBuf> = Vec::new();
-    for path in list
-        .unwrap_or_default()
-        .split(':')
-        .filter(|path| !path.is_empty())
-        .map(PathBuf::from)
-    {
-        if !all.contains(&path) {
-            all.push(path);
+
+    let mut files = Vec::new();
+    for entry in path_list.unwrap_or_default().split(':') {
+        let path = PathBuf::from(entry);
+        if !entry.is_empty() && !files.contains(&path) {
+            files.push(path);
         }
     }
-    if all.is_empty() {
-        Some(vec![Path::new(home?).join(".kube/config")])
-    } else {
-        Some(all)
+    if files.is_empty() {
+        files.push(Path::new(home?).join(".kube/config"));
     }
+    Some(files)
 }
 
 /// The first existing one, else the last.
-fn to_merge_into(paths: &[PathBuf]) -> PathBuf {
-    let first = paths.iter().find(|path| path.is_file());
-    first.or(paths.last()).cloned().unwrap_or_default()
+fn file_to_merge_into(paths: &[PathBuf]) -> PathBuf {
+    let first_existing = paths.iter().find(|path| path.is_file());
+    first_existing.or(paths.last()).cloned().unwrap_or_default()
 }
 
-/// Held while a file is changed; other programs wait for it or give up.
-struct Lock(PathBuf);
+/// Exists while a kubeconfig is changed; other programs wait for it or give up.
+struct LockFile {
+    path: PathBuf,
+}
 
-impl Lock {
-    async fn of(file: &Path) -> anyhow::Result<Self> {
-        if let Some(dir) = file.parent() {
+impl LockFile {
+    async fn acquire(kubeconfig: &Path) -> anyhow::Result<Self> {
+        if let Some(dir) = kubeconfig.parent() {
             fs::create_dir_all(dir)
                 .with_context(|| format!("cannot create folder {}", dir.display()))?;
         }
-        let mut name = file.as_os_str().to_owned();
-        name.push(".lock");
-        let path = PathBuf::from(name);
-        let patience = Patience {
-            limit: LOCK,
-            every: Duration::from_millis(100),
+        let mut path = kubeconfig.to_owned();
+        path.as_mut_os_string().push(".lock");
+
+        let options = Patience {
+            limit: LOCK_TIMEOUT,
+            every: LOCK_INTERVAL,
             stop: CancellationToken::new(),
         };
-        let look = || async {
-            match OpenOptions::new().write(true).create_new(true).open(&path) {
-                Ok(_) => Attempt::Done(()),
-                Err(e) if e.kind() == io::ErrorKind::AlreadyExists => {
-                    Attempt::NotYet("another program holds it".into())
-                }
-                Err(e) => Attempt::Never(e.to_string()),
-            }
-        };
-        wait(format!("lock {}", path.display()), &patience, look)
-            .await
-            .with_context(|| {
-                format!(
-                    "cannot lock {}; if no other program is changing the file, remove {}",
-                    file.display(),
-                    path.display()
-                )
-            })?;
-        Ok(Self(path))
+        wait(format!("lock {}", path.display()), &options, || async {
+            try_create_lock_file(&path)
+        })
+        .await
+        .with_context(|| {
+            format!(
+                "cannot lock {}; if no other program is changing the file, remove {}",
+                kubeconfig.display(),
+                path.display()
+            )
+        })?;
+        Ok(Self { path })
     }
 }
 
-impl Drop for Lock {
+impl Drop for LockFile {
     fn drop(&mut self) {
-        let _ = fs::remove_file(&self.0);
+        let _ = fs::remove_file(&self.path);
     }
 }
 
-/// Reads, changes and writes a file under its lock; `None` leaves it unchanged.
-async fn change(
+fn try_create_lock_file(path: &Path) -> Attempt<()> {
+    match OpenOptions::new().write(true).create_new(true).open(path) {
+        Ok(_) => Attempt::Done(()),
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            Attempt::NotYet("another program holds it".into())
+        }
+        Err(error) => Attempt::Never(error.to_string()),
+    }
+}
+
+/// Reads, changes and writes a file under its lock. If `edit` returns `None`, the file is left unchanged.
+async fn edit_file(
     path: &Path,
     edit: impl FnOnce(Value) -> anyhow::Result<Option<Value>>,
 ) -> anyhow::Result<()> {
     // Checked before the lock is created: otherwise /dev could get a lock file, or reading a FIFO would hold the lock forever.
     replaceable(path).with_context(|| format!("cannot write {}", path.display()))?;
-    let _lock = Lock::of(path).await?;
+    let _lock = LockFile::acquire(path).await?;
+
+    let config = read_config(path)?;
+    let edited = edit(config)
+        .with_context(|| EnvironmentError(format!("cannot change {}", path.display())))?;
+    match edited {
+        Some(config) => write_config(path, &config),
+        None => Ok(()),
+    }
+}
+
+/// A missing file is an empty kubeconfig.
+fn read_config(path: &Path) -> anyhow::Result<Value> {
     let text = match input::read_to_string(path, MAX_BYTES) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => String::new(),
-        text => text.with_context(|| format!("cannot read {}", path.display()))?,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
+        result => result.with_context(|| format!("cannot read {}", path.display()))?,
     };
-    let there = parse(&text)
-        .with_context(|| EnvironmentError(format!("{} is not a kubeconfig", path.display())))?;
-    let Some(changed) = edit(there)
-        .with_context(|| EnvironmentError(format!("cannot change {}", path.display())))?
-    else {
-        return Ok(());
-    };
-    let text = serde_saphyr::to_string(&changed).context("cannot write YAML")?;
+    parse_config(&text)
+        .with_context(|| EnvironmentError(format!("{} is not a kubeconfig", path.display())))
+}
+
+fn write_config(path: &Path, config: &Value) -> anyhow::Result<()> {
+    let text = serde_saphyr::to_string(config).context("cannot write YAML")?;
     // Renaming over a link would replace the link.
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     write_atomic(&target, text.as_bytes(), 0o600)
         .with_context(|| format!("cannot write {}", target.display()))
 }
 
-fn parse(text: &str) -> anyhow::Result<Value> {
+fn parse_config(text: &str) -> anyhow::Result<Value> {
     if text.trim().is_empty() {
         return Ok(json!({}));
     }
@@ -187,59 +218,66 @@ fn parse(text: &str) -> anyhow::Result<Value> {
     }
 }
 
-/// The lists of named entries, and the key inside each entry.
-const LISTS: [(&str, &str); 3] = [
-    ("clusters", "cluster"),
-    ("users", "user"),
-    ("contexts", "context"),
-];
-
-/// Adds cluster, user and context of `own` (kubeadm writes one of each) to `there`, and makes that context the current one.
-fn merge(mut there: Value, own: &Value, name: &str) -> anyhow::Result<Value> {
-    for (list, inside) in LISTS {
-        let mut body = match own[list].as_array().map(Vec::as_slice) {
-            Some([only]) => only[inside].clone(),
-            _ => bail!("kubeadm's kubeconfig does not have exactly one entry in {list}"),
+/// Adds cluster, user and context of `admin_config` (kubeadm writes one of each) under `name`, and makes that context the current one.
+fn merge(mut config: Value, admin_config: &Value, name: &str) -> anyhow::Result<Value> {
+    for (list, key) in ENTRY_LISTS {
+        let Some([admin_entry]) = admin_config[list].as_array().map(Vec::as_slice) else {
+            bail!("kubeadm's kubeconfig does not have exactly one entry in {list}");
         };
+        let mut body = admin_entry[key].clone();
         if list == "contexts" {
             body["cluster"] = name.into();
             body["user"] = name.into();
         }
-        let ours = json!({"name": name, inside: body});
-        // kubectl writes `null` for an empty list
-        let entries = &mut there[list];
-        if entries.is_null() {
-            *entries = json!([]);
-        }
-        let Some(entries) = entries.as_array_mut() else {
-            bail!("{list} is not a list")
-        };
-        match entries.iter_mut().find(|e| e["name"] == name) {
-            Some(old) => *old = ours,
-            None => entries.push(ours),
-        }
+        put_entry(&mut config, list, json!({"name": name, key: body}))?;
     }
-    there["current-context"] = name.into();
+
+    config["current-context"] = name.into();
     for key in ["apiVersion", "kind"] {
-        if there[key].is_null() {
-            there[key] = own[key].clone();
+        if config[key].is_null() {
+            config[key] = admin_config[key].clone();
         }
     }
-    Ok(there)
+    Ok(config)
 }
 
-/// `there` without the cluster's entries; `None` if it has none.
-fn without(mut there: Value, name: &str) -> Option<Value> {
-    let before = there.clone();
-    for (list, _) in LISTS {
-        if let Some(entries) = there.get_mut(list).and_then(Value::as_array_mut) {
-            entries.retain(|e| e["name"] != name);
+/// Adds an entry to a list, or replaces the one with the same name.
+fn put_entry(config: &mut Value, list: &str, entry: Value) -> anyhow::Result<()> {
+    // kubectl writes `null` for an empty list
+    if config[list].is_null() {
+        config[list] = json!([]);
+    }
+    let Some(entries) = config[list].as_array_mut() else {
+        bail!("{list} is not a list")
+    };
+
+    match entries
+        .iter_mut()
+        .find(|existing| existing["name"] == entry["name"])
+    {
+        Some(existing) => *existing = entry,
+        None => entries.push(entry),
+    }
+    Ok(())
+}
+
+/// `config` without the entries of this name; `None` if it has none.
+fn without_entries(mut config: Value, name: &str) -> Option<Value> {
+    let original = config.clone();
+    for (list, _key) in ENTRY_LISTS {
+        if let Some(entries) = config.get_mut(list).and_then(Value::as_array_mut) {
+            entries.retain(|entry| entry["name"] != name);
         }
     }
-    if there["current-context"] == name {
-        there["current-context"] = "".into();
+    if config["current-context"] == name {
+        config["current-context"] = "".into();
     }
-    (there != before).then_some(there)
+
+    if config == original {
+        None
+    } else {
+        Some(config)
+    }
 }
 
 #[cfg(test)]
@@ -252,42 +290,52 @@ mod tests {
 
     const OTHERS: &str = "apiVersion: v1\nkind: Config\npreferences:\n  colors: true\nextensions:\n- name: x\n  extension: {deep: [1, 2.5, null, \"yes\", \"0123\", \"1e3\", \"2026-12-01\", \"~\", \"\", \" a\", \"a: b\", \"#\"]}\nclusters:\n- name: other\n  cluster:\n    server: https://other:6443\n    insecure-skip-tls-verify: true\n    new-field: kept\ncontexts: []\ncurrent-context: other\nusers:\n- name: other\n  user:\n    exec:\n      apiVersion: client.authentication.k8s.io/v1\n      command: login\n      args: [\"-n\", \"on\"]\n      env: [{name: N, value: \"1\"}]\n      interactiveMode: IfAvailable\n";
 
-    fn own() -> Value {
-        parse(KUBEADM).expect("read")
+    fn add_cluster(config: Value) -> Value {
+        let admin_config = parse_config(KUBEADM).expect("read");
+        merge(config, &admin_config, "joinder-a").expect("merged")
+    }
+
+    async fn add_cluster_to_file(path: &Path) -> anyhow::Result<()> {
+        edit_file(path, |config| Ok(Some(add_cluster(config)))).await
+    }
+
+    fn read(path: &Path) -> String {
+        fs::read_to_string(path).expect("read")
     }
 
     #[test]
-    fn which_file_is_kubectls_choice() {
-        let home = Some("/h");
-        for (explicit, list, want) in [
+    fn the_files_are_those_that_kubectl_chooses() {
+        for (explicit, path_list, expected) in [
             (Some("/e"), Some("/a"), &["/e"][..]),
             (Some(""), Some("/a::/b:/a"), &["/a", "/b"]),
             (None, Some(":"), &["/h/.kube/config"]),
             (None, None, &["/h/.kube/config"]),
         ] {
-            let found = of(explicit.map(Path::new), list, home).expect("some");
-            assert_eq!(found, want.iter().map(PathBuf::from).collect::<Vec<_>>());
+            let files = choose_files(explicit.map(Path::new), path_list, Some("/h")).expect("some");
+            assert_eq!(
+                files,
+                expected.iter().map(PathBuf::from).collect::<Vec<_>>()
+            );
         }
-        assert_eq!(of(None, None, None), None);
-        let dir = tempfile::tempdir().expect("a folder");
-        let [a, b, c] = ["a", "b", "c"].map(|n| dir.path().join(n));
-        assert_eq!(
-            to_merge_into(&[a.clone(), b.clone(), c.clone()]),
-            c,
-            "the last where none exists"
-        );
-        fs::write(&b, "").expect("written");
-        assert_eq!(
-            to_merge_into(&[a, b.clone(), c]),
-            b,
-            "else the first that does"
-        );
+        assert_eq!(choose_files(None, None, None), None);
     }
 
     #[test]
-    fn a_merge_keeps_everything_else_and_removing_undoes_it() {
-        let before = parse(OTHERS).expect("read");
-        let merged = merge(before.clone(), &own(), "joinder-a").expect("merged");
+    fn a_cluster_goes_into_the_first_existing_file_or_else_the_last() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let files = ["a", "b", "c"].map(|name| dir.path().join(name));
+        assert_eq!(file_to_merge_into(&files), files[2]);
+
+        fs::write(&files[1], "").expect("written");
+        assert_eq!(file_to_merge_into(&files), files[1]);
+    }
+
+    #[test]
+    fn a_merge_keeps_everything_else() {
+        let before = parse_config(OTHERS).expect("read");
+
+        let merged = add_cluster(before.clone());
+
         assert_eq!(merged["current-context"], "joinder-a");
         assert_eq!(
             merged["contexts"],
@@ -299,34 +347,42 @@ mod tests {
         );
         assert_eq!(merged["clusters"][0], before["clusters"][0]);
         assert_eq!(
-            merge(merged.clone(), &own(), "joinder-a").expect("again"),
+            add_cluster(merged.clone()),
             merged,
             "a second time changes nothing"
-        );
-        let after = without(merged.clone(), "joinder-a").expect("it had entries");
-        assert_eq!(after, {
-            let mut same = before.clone();
-            same["current-context"] = "".into();
-            same
-        });
-        assert_eq!(without(before, "joinder-a"), None);
-        assert_eq!(
-            without(merged.clone(), "joinder-b"),
-            None,
-            "another cluster's entries stay"
-        );
-        let empty = merge(json!({"clusters": null}), &own(), "joinder-a").expect("merged");
-        assert_eq!(
-            (&empty["apiVersion"], &empty["kind"]),
-            (&json!("v1"), &json!("Config"))
         );
     }
 
     #[test]
+    fn removing_the_entries_undoes_a_merge() {
+        let before = parse_config(OTHERS).expect("read");
+        let merged = add_cluster(before.clone());
+        let mut expected = before.clone();
+        expected["current-context"] = "".into();
+
+        assert_eq!(without_entries(merged.clone(), "joinder-a"), Some(expected));
+        assert_eq!(without_entries(before, "joinder-a"), None);
+        assert_eq!(
+            without_entries(merged, "joinder-b"),
+            None,
+            "another cluster's entries stay"
+        );
+    }
+
+    #[test]
+    fn a_merge_into_an_empty_kubeconfig_adds_its_header() {
+        let merged = add_cluster(json!({"clusters": null}));
+
+        assert_eq!(merged["apiVersion"], "v1");
+        assert_eq!(merged["kind"], "Config");
+    }
+
+    #[test]
     fn what_is_written_is_what_was_read() {
-        let before = parse(OTHERS).expect("read");
+        let before = parse_config(OTHERS).expect("read");
         let text = serde_saphyr::to_string(&before).expect("written");
-        assert_eq!(parse(&text).expect("read again"), before, "{text}");
+        assert_eq!(parse_config(&text).expect("read again"), before, "{text}");
+
         // kubectl reads YAML 1.1, where these are not strings unless quoted
         for word in ["yes", "0123", "1e3", "2026-12-01", "~", "on", "1", ""] {
             assert!(
@@ -339,45 +395,42 @@ mod tests {
     #[tokio::test]
     async fn a_file_is_changed_under_its_lock_through_links_and_only_if_it_is_one() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (real, link) = (dir.path().join("real"), dir.path().join("sub/config"));
-        fs::write(&real, OTHERS).expect("written");
+        let target = dir.path().join("real");
+        let link = dir.path().join("sub/config");
+        fs::write(&target, OTHERS).expect("written");
         fs::create_dir(dir.path().join("sub")).expect("made");
         symlink("../real", &link).expect("linked");
-        let add = |there| merge(there, &own(), "joinder-a").map(Some);
-        change(&link, add).await.expect("changed");
+
+        add_cluster_to_file(&link).await.expect("changed");
         assert!(fs::symlink_metadata(&link).expect("there").is_symlink());
-        assert!(
-            fs::read_to_string(&real)
-                .expect("read")
-                .contains("joinder-a")
-        );
-        assert_eq!(
-            fs::metadata(&real).expect("there").permissions().mode() & 0o777,
-            0o600
-        );
-        forget("joinder-a", Some(&link)).await.expect("forgotten");
-        assert!(
-            !fs::read_to_string(&real)
-                .expect("read")
-                .contains("joinder-a")
-        );
-        forget("joinder-a", Some(&link))
+        assert!(read(&target).contains("joinder-a"));
+        let mode = fs::metadata(&target).expect("there").permissions().mode();
+        assert_eq!(mode & 0o777, 0o600);
+
+        remove_entries("joinder-a", Some(&link))
             .await
-            .expect("nothing to forget");
-        forget("joinder-a", Some(&dir.path().join("none")))
+            .expect("removed");
+        assert!(!read(&target).contains("joinder-a"));
+        remove_entries("joinder-a", Some(&link))
+            .await
+            .expect("nothing to remove");
+        remove_entries("joinder-a", Some(&dir.path().join("none")))
             .await
             .expect("no file");
 
-        fs::write(&real, "just words").expect("written");
-        let error = format!("{:#}", change(&link, add).await.expect_err("no kubeconfig"));
-        assert!(error.contains("is not a kubeconfig"), "{error}");
-        assert_eq!(fs::read_to_string(&real).expect("read"), "just words");
-        let mut left: Vec<_> = fs::read_dir(dir.path().join("sub"))
-            .expect("listed")
-            .map(|e| e.expect("one").file_name())
+        fs::write(&target, "just words").expect("written");
+        let error = add_cluster_to_file(&link).await.expect_err("no kubeconfig");
+        assert!(
+            format!("{error:#}").contains("is not a kubeconfig"),
+            "{error:#}"
+        );
+        assert_eq!(read(&target), "just words");
+
+        let entries = fs::read_dir(dir.path().join("sub")).expect("listed");
+        let names: Vec<_> = entries
+            .map(|entry| entry.expect("readable").file_name())
             .collect();
-        left.sort();
-        assert_eq!(left, ["config"], "no lock stays");
+        assert_eq!(names, ["config"], "no lock stays");
     }
 
     #[tokio::test]
@@ -387,12 +440,11 @@ mod tests {
         let _bound = std::os::unix::net::UnixListener::bind(&path).expect("bound");
         // If another program held the lock, this would wait.
         fs::write(dir.path().join("config.lock"), "").expect("written");
-        let error = format!(
-            "{:#}",
-            change(&path, |v| Ok(Some(v))).await.expect_err("a socket")
-        );
+
+        let error = add_cluster_to_file(&path).await.expect_err("a socket");
+
         assert_eq!(
-            error,
+            format!("{error:#}"),
             format!("cannot write {0}: {0} is no regular file", path.display())
         );
     }
@@ -402,13 +454,13 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("config");
         fs::write(dir.path().join("config.lock"), "").expect("written");
-        let error = format!(
-            "{:#}",
-            change(&path, |v| Ok(Some(v))).await.expect_err("locked")
-        );
+
+        let error = add_cluster_to_file(&path).await.expect_err("locked");
+
+        let message = format!("{error:#}");
         assert!(
-            error.contains("config.lock") && error.contains("remove"),
-            "{error}"
+            message.contains("config.lock") && message.contains("remove"),
+            "{message}"
         );
         assert!(!path.exists() && dir.path().join("config.lock").exists());
     }

@@ -4,58 +4,63 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::args::VarArgs;
-use super::{Ended, stderr, stdout};
-use crate::plan::Loaded;
+use super::{CommandResult, stderr, stdout};
+use crate::runner::{WorkflowFile, base_request, load_workflows};
 use crate::text::plain;
 
-pub(super) fn lint(files: &[PathBuf], vars: &VarArgs) -> Ended {
-    let count = |n: usize, what: &str| {
-        if n == 1 {
-            format!("1 {what}")
-        } else {
-            format!("{n} {what}s")
-        }
-    };
-    let line = |(file, loaded): (PathBuf, Loaded)| {
-        let tasks = loaded
-            .plans
-            .first()
-            .map_or(0, |plan| plan.all_tasks().count());
-        format!(
-            "{}: {}, {}\n",
-            file.display(),
-            count(loaded.plans.len(), "case"),
-            count(tasks, "task")
-        )
-    };
-    let each = super::load_workflows::load(files, &super::load_workflows::request(vars))?;
-    for (file, loaded) in &each {
-        let warnings: BTreeSet<&String> = loaded
-            .plans
-            .iter()
-            .flat_map(|plan| &plan.topology.warnings)
-            .collect();
-        let name = file.display().to_string();
-        for warning in warnings {
-            let place = if warning.starts_with(&name) {
-                String::new()
-            } else {
-                format!("{name}: ")
-            };
-            stderr::say(&plain(&format!("warning: {place}{warning}")));
-        }
+pub(super) fn lint(paths: &[PathBuf], vars: &VarArgs) -> CommandResult {
+    let files = load_workflows(paths, &base_request(&vars.vars))?;
+    for file in &files {
+        print_warnings(file);
     }
 
-    let (files, cases) = (
-        each.len(),
-        each.iter().map(|(_, loaded)| loaded.plans.len()).sum(),
-    );
-    let shown = stdout::write(&each.into_iter().map(line).collect::<String>());
-    if files > 1 {
-        stderr::say(&format!(
-            "{files} files, {}: no mistakes",
-            count(cases, "case")
+    let summaries: String = files.iter().map(summarize_file).collect();
+    let print_result = stdout::print_text(&summaries);
+    if files.len() > 1 {
+        let cases = files.iter().map(|file| file.contents.plans.len()).sum();
+        stderr::print(&format!(
+            "{} files, {}: no mistakes",
+            files.len(),
+            pluralize(cases, "case")
         ));
     }
-    shown
+    print_result
+}
+
+/// Prints each warning once, also if all cases have it.
+fn print_warnings(file: &WorkflowFile) {
+    let plans = &file.contents.plans;
+    let warnings: BTreeSet<&String> = plans
+        .iter()
+        .flat_map(|plan| &plan.topology.warnings)
+        .collect();
+
+    let path = file.path.display().to_string();
+    for warning in warnings {
+        let message = if warning.starts_with(&path) {
+            format!("warning: {warning}")
+        } else {
+            format!("warning: {path}: {warning}")
+        };
+        stderr::print(&plain(&message));
+    }
+}
+
+fn summarize_file(file: &WorkflowFile) -> String {
+    let plans = &file.contents.plans;
+    let tasks = plans.first().map_or(0, |plan| plan.all_tasks().count());
+    format!(
+        "{}: {}, {}\n",
+        file.path.display(),
+        pluralize(plans.len(), "case"),
+        pluralize(tasks, "task")
+    )
+}
+
+fn pluralize(count: usize, noun: &str) -> String {
+    if count == 1 {
+        format!("1 {noun}")
+    } else {
+        format!("{count} {noun}s")
+    }
 }

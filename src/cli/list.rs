@@ -1,45 +1,54 @@
 //! `joinder run --list`: the cases, one per line.
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
-use super::{Ended, Output, stdout};
+use super::stdout::Printout;
+use super::{CommandResult, OutputFormat};
 use crate::plan::Plan;
 
-pub(super) fn list(plans: &[&Plan], output: Output) -> Ended {
-    let rows = plans.iter().map(|plan| {
-        [
-            plan.case.clone(),
-            plan.file.clone(),
-            choice(plan),
-            plan.all_tasks().count().to_string(),
-        ]
-    });
-    stdout::rows(
-        output,
-        ["CASE", "FILE", "CHOICE", "TASKS"],
-        rows.collect(),
-        &plans.iter().map(|plan| case(plan)).collect(),
-    )
+pub(super) fn list_cases(plans: &[&Plan], format: OutputFormat) -> CommandResult {
+    let rows = plans.iter().copied().map(case_row).collect();
+    let data = plans.iter().copied().map(case_json).collect();
+
+    Printout::table(["CASE", "FILE", "CHOICE", "TASKS"], rows, data).print(format)
 }
 
 /// The matrix values, as `--case` accepts them.
-pub(super) fn choice(plan: &Plan) -> String {
-    plan.choice
-        .iter()
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect::<Vec<_>>()
-        .join(",")
-}
-
-fn case(plan: &Plan) -> Value {
-    let choice: serde_json::Map<String, Value> = plan
+pub(super) fn format_choice(plan: &Plan) -> String {
+    let pairs: Vec<String> = plan
         .choice
         .iter()
-        .map(|(name, value)| (name.clone(), json!(value)))
+        .map(|(axis, value)| format!("{axis}={value}"))
+        .collect();
+    pairs.join(",")
+}
+
+fn case_row(plan: &Plan) -> [String; 4] {
+    let task_count = plan.all_tasks().count();
+    [
+        plan.case.clone(),
+        plan.file.clone(),
+        format_choice(plan),
+        task_count.to_string(),
+    ]
+}
+
+fn case_json(plan: &Plan) -> Value {
+    let choice: Map<String, Value> = plan
+        .choice
+        .iter()
+        .map(|(axis, value)| (axis.clone(), json!(value)))
         .collect();
     let tasks: Vec<Value> = plan
         .all_tasks()
         .map(|task| json!({"index": task.index, "name": task.name, "step": task.step.key()}))
         .collect();
-    json!({"case": plan.case, "file": plan.file, "summary": plan.summary, "choice": choice, "tasks": tasks})
+
+    json!({
+        "case": plan.case,
+        "file": plan.file,
+        "summary": plan.summary,
+        "choice": choice,
+        "tasks": tasks,
+    })
 }

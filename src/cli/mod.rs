@@ -1,11 +1,11 @@
-//! The command line: parses arguments, one file per command, errors and exit codes.
+//! The command line: turns arguments into a call, and its result into an exit code. One file for each command.
 
 mod advise;
 mod arg_parsers;
 mod args;
 mod build;
-mod case_setup;
 mod commands;
+mod connect;
 mod cp;
 mod create;
 mod delete;
@@ -16,25 +16,26 @@ mod exec;
 mod exit;
 mod export;
 mod fork;
+mod frontend;
 mod gc;
 mod get;
 mod help;
-mod images;
 mod kinder;
 mod kubeconfig;
 mod lint;
 mod list;
-mod load_workflows;
 mod migrate;
 mod old_spellings;
 mod parse;
 mod pflag;
 mod qualify;
 mod report;
-mod rounds;
+mod rerun;
 mod run;
 mod runs;
 mod schema;
+mod select_cases;
+mod select_nodes;
 mod signals;
 mod stderr;
 mod stdout;
@@ -46,7 +47,7 @@ pub use dispatch::main;
 pub use exit::Exit;
 pub use parse::parse;
 
-use args::Output;
-use exit::{Ended, EnvironmentError, Failure, OutputError, UsageError};
+use args::OutputFormat;
+use exit::{CommandResult, EnvironmentError, Failure, OutputError, UsageError};
 use kinder::InvokedAs;
-use signals::{ATTACH, Signals, engine};
+use signals::Signals;

@@ -5,17 +5,17 @@
 
 use std::any::TypeId;
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
-use clap::error::ErrorKind;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, FromArgMatches, ValueEnum, value_parser};
 
-use super::args::Output;
+use super::args::OutputFormat;
 use super::build::NodeImageArgs;
 use super::commands::{Build, Cli, Command, Get};
 use super::migrate::MigrateArgs;
-use super::{InvokedAs, help, pflag, runs};
+use super::pflag::{is_help_or_version, parse_matches};
+use super::{InvokedAs, help, runs};
 use crate::image::{Origin, Source};
 
 const MIGRATE: &str = "migrate";
@@ -26,39 +26,32 @@ const CLUSTER_NAME: &str = "cluster_name";
 pub(super) fn fall_back(
     current: Result<Cli, clap::Error>,
     words: &[OsString],
-    called: InvokedAs,
+    invoked_as: InvokedAs,
 ) -> Result<Cli, clap::Error> {
     if current.as_ref().is_err_and(is_help_or_version) {
         return current;
     }
 
     // in kinder, `get artifacts` has always meant the files of a release
-    if !called.is_kinder()
+    if !invoked_as.is_kinder()
         && let Some(cli) = parse_as_get_runs(words)
         && (current.is_err() || names_folder_of_runs(&cli))
     {
         return Ok(cli);
     }
 
-    let mut cli = current.or_else(|_| parse_old(words, called))?;
+    let mut cli = current.or_else(|_| parse_old(words, invoked_as))?;
     if let Command::Build(Build::NodeImage(args)) = &mut cli.command {
         read_etcd_as_source(args);
     }
     Ok(cli)
 }
 
-fn is_help_or_version(error: &clap::Error) -> bool {
-    matches!(
-        error.kind(),
-        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
-    )
-}
-
 fn add_old_spellings(grammar: clap::Command) -> clap::Command {
     let migrate = MigrateArgs::augment_args(clap::Command::new(MIGRATE)).hide(true);
 
     grammar
-        .subcommand(help::short(migrate))
+        .subcommand(help::with_compact_help(migrate))
         .mut_subcommand("report", add_compare)
         .mut_subcommand("watch", add_cluster_name)
         .mut_subcommand("advise", add_cluster_name)
@@ -71,13 +64,11 @@ fn add_compare(report: clap::Command) -> clap::Command {
     let compare = Arg::new(COMPARE)
         .long(COMPARE)
         .value_name("DIR")
-        .value_parser(value_parser!(PathBuf));
-    report.arg(
-        compare
-            .requires("dir")
-            .conflicts_with_all(["issue", "rounds"])
-            .hide(true),
-    )
+        .value_parser(value_parser!(PathBuf))
+        .requires("dir")
+        .conflicts_with_all(["issue", "rounds"])
+        .hide(true);
+    report.arg(compare)
 }
 
 /// `watch NAME` and `advise NAME`.
@@ -113,24 +104,25 @@ fn add_wide_output(command: clap::Command) -> clap::Command {
 }
 
 fn accept_wide(arg: Arg) -> Arg {
-    if arg.get_value_parser().type_id() != TypeId::of::<Output>() {
+    if arg.get_value_parser().type_id() != TypeId::of::<OutputFormat>() {
         return arg;
     }
-    let names = Output::value_variants()
-        .iter()
-        .filter_map(ValueEnum::to_possible_value);
-    let names = names.map(|name| {
-        if name.get_name() == "table" {
-            name.alias("wide")
-        } else {
-            name
-        }
-    });
 
-    arg.value_parser(
-        PossibleValuesParser::new(names)
-            .map(|name| Output::from_str(&name, false).unwrap_or(Output::Table)),
-    )
+    let values = OutputFormat::value_variants()
+        .iter()
+        .filter_map(ValueEnum::to_possible_value)
+        .map(add_wide_alias);
+    let parser = PossibleValuesParser::new(values)
+        .map(|name| OutputFormat::from_str(&name, false).unwrap_or(OutputFormat::Table));
+    arg.value_parser(parser)
+}
+
+fn add_wide_alias(value: PossibleValue) -> PossibleValue {
+    if value.get_name() == "table" {
+        value.alias("wide")
+    } else {
+        value
+    }
 }
 
 /// `--version` after a command, and after all below it.
@@ -153,8 +145,8 @@ fn add_version_flag(command: clap::Command) -> clap::Command {
 }
 
 /// Parses by a grammar that has the old spellings.
-fn parse_old(words: &[OsString], called: InvokedAs) -> Result<Cli, clap::Error> {
-    let mut grammar = add_old_spellings(help::command(called));
+fn parse_old(words: &[OsString], invoked_as: InvokedAs) -> Result<Cli, clap::Error> {
+    let mut grammar = add_old_spellings(help::grammar(invoked_as));
     // only at the end: `create cluster --version v1.36` must not succeed without creating anything
     if words
         .last()
@@ -163,7 +155,7 @@ fn parse_old(words: &[OsString], called: InvokedAs) -> Result<Cli, clap::Error> 
         grammar = grammar.mut_subcommands(add_version_flag);
     }
 
-    let matches = pflag::matches(grammar, words)?;
+    let matches = parse_matches(grammar, words)?;
     if let Some(migrate) = matches.subcommand_matches(MIGRATE) {
         let command = Command::Migrate(MigrateArgs::from_arg_matches(migrate)?);
         return Ok(Cli {
@@ -218,14 +210,11 @@ fn names_folder_of_runs(cli: &Cli) -> bool {
 
 /// `--etcd 3.7.3`, `--etcd go:3.7.3` and `--etcd path:bin`, unless there is a file or folder of that name.
 fn read_etcd_as_source(args: &mut NodeImageArgs) {
-    let Some(text) = args
-        .etcd
-        .as_deref()
-        .filter(|path| !path.exists())
-        .and_then(Path::to_str)
-    else {
+    let Some(path) = &args.etcd else { return };
+    if path.exists() {
         return;
-    };
+    }
+    let Some(text) = path.to_str() else { return };
     let Ok(source) = text.parse::<Source>();
 
     match source {

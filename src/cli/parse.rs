@@ -12,9 +12,10 @@ use super::{InvokedAs, help, old_spellings, pflag};
 /// # Errors
 /// What is wrong with it, or the help or version that it asks for.
 pub fn parse(words: &[OsString]) -> Result<Cli, clap::Error> {
-    let called = InvokedAs::of(words.first().map(OsString::as_os_str).unwrap_or_default());
+    let program = words.first().map(OsString::as_os_str).unwrap_or_default();
+    let invoked_as = InvokedAs::from_program(program);
 
-    let current = pflag::matches(help::command(called), words)
+    let current = pflag::parse_matches(help::grammar(invoked_as), words)
         .and_then(|matches| Cli::from_arg_matches(&matches));
-    old_spellings::fall_back(current, words, called)
+    old_spellings::fall_back(current, words, invoked_as)
 }

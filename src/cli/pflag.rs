@@ -2,113 +2,125 @@
 
 use std::ffi::OsString;
 
+use anyhow::bail;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 
 /// Parses a command line. The lenient form is only used if needed, so that help and errors stay normal.
-pub(super) fn matches(command: Command, words: &[OsString]) -> Result<ArgMatches, clap::Error> {
-    let words = &action_first(&command, words.to_vec());
-    match command.clone().try_get_matches_from(words) {
-        Err(plain)
-            if !matches!(
-                plain.kind(),
-                ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
-            ) =>
-        {
-            let again = lenient(command).try_get_matches_from(words);
-            again.map_err(|lenient| {
-                if lenient.kind() == plain.kind() {
-                    plain
-                } else {
-                    lenient
-                }
-            })
-        }
-        read => read,
+pub(super) fn parse_matches(
+    grammar: Command,
+    words: &[OsString],
+) -> Result<ArgMatches, clap::Error> {
+    let words = move_action_before_flags(&grammar, words.to_vec());
+    let strict_error = match grammar.clone().try_get_matches_from(&words) {
+        Err(error) if !is_help_or_version(&error) => error,
+        result => return result,
+    };
+
+    match with_lenient_switches(grammar).try_get_matches_from(&words) {
+        Err(lenient_error) if lenient_error.kind() == strict_error.kind() => Err(strict_error),
+        result => result,
     }
 }
 
+/// clap returns the help and the version as errors.
+pub(super) fn is_help_or_version(error: &clap::Error) -> bool {
+    matches!(
+        error.kind(),
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
+    )
+}
+
 /// `do --name=x kubeadm-init`: in kinder, flags may come before the action.
-fn action_first(command: &Command, mut words: Vec<OsString>) -> Vec<OsString> {
-    let Some(command) = command.find_subcommand("do") else {
+fn move_action_before_flags(grammar: &Command, mut words: Vec<OsString>) -> Vec<OsString> {
+    let Some(do_command) = grammar.find_subcommand("do") else {
         return words;
     };
-    let verb = words
+    let Some(do_index) = find_do_command(&words) else {
+        return words;
+    };
+
+    let arguments = &mut words[do_index + 1..];
+    if let Some(action_index) = arguments
         .iter()
-        .skip(1)
-        .position(|word| word == "do")
-        .map(|at| at + 1);
-    // only the log level may come before the command
-    let level = |before: &[OsString]| {
-        before
-            .iter()
-            .all(|word| word.to_string_lossy().starts_with("--loglevel="))
-            || before.len() == 2 && before[0] == "--loglevel"
-    };
-    let Some(verb) = verb.filter(|verb| level(&words[1..*verb])) else {
-        return words;
-    };
-    let is_action = |word: &OsString| {
-        word.to_str()
-            .is_some_and(|word| command.find_subcommand(word).is_some())
-    };
-    if let Some(at) = words[verb + 1..].iter().position(is_action) {
-        let action = words.remove(verb + 1 + at);
-        words.insert(verb + 1, action);
+        .position(|word| do_command.find_subcommand(word).is_some())
+    {
+        arguments[..=action_index].rotate_right(1);
     }
     words
 }
 
-/// Lets every switch take a value as well.
-fn lenient(command: Command) -> Command {
-    let flag = |arg: Arg| {
-        if !matches!(arg.get_action(), ArgAction::SetTrue) {
-            return arg;
-        }
-        let arg = arg
-            .action(ArgAction::Set)
-            .num_args(0..=1)
-            .require_equals(true);
-        arg.default_value("false")
-            .default_missing_value("true")
-            .value_parser(go_bool)
-            .value_name("BOOL")
+/// The index of the word `do`, if it is the command. Only the log level may come before that.
+fn find_do_command(words: &[OsString]) -> Option<usize> {
+    let index = (1..words.len()).find(|index| words[*index] == "do")?;
+
+    let is_command = match &words[1..index] {
+        [flag, _level] if flag == "--loglevel" => true,
+        flags => flags
+            .iter()
+            .all(|flag| flag.to_string_lossy().starts_with("--loglevel=")),
     };
-    command.mut_args(flag).mut_subcommands(lenient)
+    is_command.then_some(index)
+}
+
+/// Lets every switch take a value as well.
+fn with_lenient_switches(command: Command) -> Command {
+    command
+        .mut_args(allow_boolean_value)
+        .mut_subcommands(with_lenient_switches)
+}
+
+fn allow_boolean_value(arg: Arg) -> Arg {
+    if !matches!(arg.get_action(), ArgAction::SetTrue) {
+        return arg;
+    }
+    arg.action(ArgAction::Set)
+        .num_args(0..=1)
+        .require_equals(true)
+        .default_value("false")
+        .default_missing_value("true")
+        .value_parser(parse_go_bool)
+        .value_name("BOOL")
 }
 
 /// Accepts the same texts as Go's `strconv.ParseBool`.
-pub(super) fn go_bool(text: &str) -> Result<bool, String> {
+pub(super) fn parse_go_bool(text: &str) -> anyhow::Result<bool> {
     match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(true),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(false),
-        _ => Err("write true or false".into()),
+        _ => bail!("write true or false"),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::{InvokedAs, help};
     use super::*;
+    use crate::cli::{InvokedAs, help};
 
     /// All arguments of a command and its subcommands.
-    fn args(command: &Command) -> Vec<Arg> {
+    fn all_arguments(command: &Command) -> Vec<Arg> {
+        let of_subcommands = command.get_subcommands().flat_map(all_arguments);
         command
             .get_arguments()
             .cloned()
-            .chain(command.get_subcommands().flat_map(args))
+            .chain(of_subcommands)
             .collect()
     }
 
+    fn split_words(line: &str) -> Vec<OsString> {
+        line.split(' ').map(OsString::from).collect()
+    }
+
     #[test]
-    fn every_flag_of_every_verb_takes_a_value_too() {
-        let (plain, lenient) = (
-            args(&help::command(InvokedAs::Joinder)),
-            args(&lenient(help::command(InvokedAs::Joinder))),
-        );
-        let mut flags = 0;
-        for (plain, lenient) in plain.iter().zip(&lenient) {
-            assert_eq!(plain.get_id(), lenient.get_id());
+    fn every_switch_of_every_command_takes_a_value_too() {
+        let grammar = help::grammar(InvokedAs::Joinder);
+        let strict_arguments = all_arguments(&grammar);
+        let lenient_arguments = all_arguments(&with_lenient_switches(grammar));
+        assert_eq!(strict_arguments.len(), lenient_arguments.len());
+
+        let mut switches = 0;
+        for (strict, lenient) in strict_arguments.iter().zip(&lenient_arguments) {
+            assert_eq!(strict.get_id(), lenient.get_id());
             assert!(
                 !matches!(
                     lenient.get_action(),
@@ -117,8 +129,9 @@ mod tests {
                 "{}",
                 lenient.get_id()
             );
-            if matches!(plain.get_action(), ArgAction::SetTrue) {
-                flags += 1;
+
+            if matches!(strict.get_action(), ArgAction::SetTrue) {
+                switches += 1;
                 assert_eq!(lenient.get_default_values(), ["false"]);
                 assert!(
                     lenient.is_require_equals_set(),
@@ -126,19 +139,13 @@ mod tests {
                 );
             }
         }
-        assert!(flags > 20 && plain.len() == lenient.len(), "{flags}");
+        assert!(switches > 20, "{switches}");
     }
 
     #[test]
     fn flags_may_stand_before_an_action() {
-        let moved = |line: &str| {
-            let words = line.split(' ').map(OsString::from).collect();
-            action_first(&help::command(InvokedAs::Joinder), words)
-                .join(std::ffi::OsStr::new(" "))
-                .to_string_lossy()
-                .into_owned()
-        };
-        for (line, to) in [
+        let grammar = help::grammar(InvokedAs::Joinder);
+        for (line, expected) in [
             (
                 "kinder do --name=x --wait 5m kubeadm-init --dry-run",
                 "kinder do kubeadm-init --name=x --wait 5m --dry-run",
@@ -157,27 +164,30 @@ mod tests {
                 "kinder exec cp1 do this kubeadm-init",
             ),
         ] {
-            assert_eq!(moved(line), to);
+            assert_eq!(
+                move_action_before_flags(&grammar, split_words(line)),
+                split_words(expected)
+            );
+        }
+    }
+
+    /// The value of the switch in a command with one switch and one positional argument.
+    fn parse_switch(line: &str) -> Result<bool, ErrorKind> {
+        let switch = Arg::new("flag")
+            .long("flag")
+            .short('f')
+            .action(ArgAction::SetTrue);
+        let grammar = Command::new("x").arg(switch).arg(Arg::new("more"));
+
+        match parse_matches(grammar, &split_words(line)) {
+            Ok(matches) => Ok(matches.get_flag("flag")),
+            Err(error) => Err(error.kind()),
         }
     }
 
     #[test]
     fn what_go_takes_for_a_boolean_is_one() {
-        let read = |words: &[&str]| {
-            let command = Command::new("x")
-                .arg(
-                    Arg::new("flag")
-                        .long("flag")
-                        .short('f')
-                        .action(ArgAction::SetTrue),
-                )
-                .arg(Arg::new("more"));
-            let words: Vec<OsString> = words.iter().map(OsString::from).collect();
-            matches(command, &words)
-                .map(|read| read.get_flag("flag"))
-                .map_err(|e| e.kind())
-        };
-        for (word, means) in [
+        for (suffix, expected) in [
             ("", true),
             ("=1", true),
             ("=t", true),
@@ -187,27 +197,32 @@ mod tests {
             ("=F", false),
             ("=false", false),
         ] {
-            assert_eq!(read(&["x", &format!("--flag{word}")]), Ok(means), "{word}");
             assert_eq!(
-                read(&["x", &format!("-f{word}"), "more"]),
-                Ok(means),
-                "{word}"
+                parse_switch(&format!("x --flag{suffix}")),
+                Ok(expected),
+                "{suffix}"
+            );
+            assert_eq!(
+                parse_switch(&format!("x -f{suffix} more")),
+                Ok(expected),
+                "{suffix}"
             );
         }
-        assert_eq!(read(&["x"]), Ok(false));
-        for word in ["yes", "tRUE", "", "2"] {
+        assert_eq!(parse_switch("x"), Ok(false));
+
+        for value in ["yes", "tRUE", "", "2"] {
             assert_eq!(
-                read(&["x", &format!("--flag={word}")]),
+                parse_switch(&format!("x --flag={value}")),
                 Err(ErrorKind::ValueValidation),
-                "{word}"
+                "{value}"
             );
         }
         assert_eq!(
-            read(&["x", "--flag", "more", "most"]),
+            parse_switch("x --flag more most"),
             Err(ErrorKind::UnknownArgument)
         );
         assert_eq!(
-            read(&["x", "--flag=true", "--bogus"]),
+            parse_switch("x --flag=true --bogus"),
             Err(ErrorKind::UnknownArgument),
             "not that the flag has a value"
         );

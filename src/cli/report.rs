@@ -1,52 +1,57 @@
-//! `joinder report`: recreates the output files of a run from its events.
+//! `joinder report`: recreates the output files of a run from its events, or summarizes ledgers.
 
 use std::path::{Path, PathBuf};
 
-use super::{Ended, EnvironmentError, Exit, stderr, stdout};
-use crate::ledger::merge;
-use crate::record::{events, events_file};
-use crate::report::{compare, issue, rebuild};
+use super::{CommandResult, EnvironmentError, Exit, stderr, stdout};
+use crate::ledger;
+use crate::record::{self, RebuildError, events_file};
+use crate::report;
 use crate::runner::Replay;
 
-pub(super) fn report(
-    dir: Option<&Path>,
-    as_issue: bool,
-    rounds: &[PathBuf],
-    other_dir: Option<&Path>,
-) -> Ended {
-    let warn = |doubt: &String| stderr::say(&format!("warning: {doubt}"));
-    let Some(dir) = dir else {
-        let merged = merge(rounds)?;
-        merged.doubts.iter().for_each(warn);
-        if merged.table.is_empty() {
-            let why = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
-            return Err(EnvironmentError(why.into()).into());
-        }
-        return stdout::document(&merged.table);
-    };
-    let dir = run_folder(dir)?;
-    if as_issue {
-        let (text, doubts) = issue(dir)?;
-        doubts.iter().for_each(warn);
-        return stdout::document(&text);
-    }
-    let rebuilt = rebuild(dir)?;
-    stderr::say(rebuilt.summary.trim_matches('\n'));
-    rebuilt.doubts.iter().for_each(warn);
-    // the verdicts are derived again, because this version may judge better than the one that recorded the run
-    let mut run = Replay::default();
-    events(dir, |told| {
-        run.apply(told)
-            .iter()
-            .for_each(|text| warn(&format!("judged again, {text}")))
-    })?;
+pub(super) fn print_ledger_table(ledgers: &[PathBuf]) -> CommandResult {
+    let summary = ledger::merge(ledgers)?;
+    stderr::warn_each(&summary.doubts);
 
-    let Some(other_dir) = other_dir else {
-        return stdout::write(&format!("{}\n", rebuilt.page.display()));
-    };
-    let compared = compare(dir, other_dir).map_err(|error| Exit::BadEnvironment.because(error))?;
-    compared.doubts.iter().for_each(warn);
-    stdout::write(&format!("{}\n", compared.page.display()))
+    if summary.table.is_empty() {
+        let message = "these files contain no rounds; --rounds takes the ledgers that `joinder run --repeat` writes";
+        return Err(EnvironmentError(message.into()).into());
+    }
+    stdout::print_document(&summary.table)
+}
+
+pub(super) fn print_issue(run: &Path) -> CommandResult {
+    let (text, warnings) = report::issue(run_folder(run)?)?;
+    stderr::warn_each(&warnings);
+    stdout::print_document(&text)
+}
+
+/// Prints the path of the run's page, or of the page that compares it with `other_run`.
+pub(super) fn rebuild_report(run: &Path, other_run: Option<&Path>) -> CommandResult {
+    let folder = run_folder(run)?;
+    let rebuilt = report::rebuild(folder)?;
+    stderr::print(rebuilt.summary.trim_matches('\n'));
+    stderr::warn_each(&rebuilt.doubts);
+    warn_of_changed_verdicts(folder)?;
+
+    let mut page = rebuilt.page;
+    if let Some(other_run) = other_run {
+        let comparison = report::compare(folder, other_run)
+            .map_err(|error| Exit::BadEnvironment.because(error))?;
+        stderr::warn_each(&comparison.doubts);
+        page = comparison.page;
+    }
+    stdout::print_text(&format!("{}\n", page.display()))
+}
+
+/// This version may judge better than the one that recorded the run.
+fn warn_of_changed_verdicts(folder: &Path) -> Result<(), RebuildError> {
+    let mut replay = Replay::default();
+    record::events(folder, |entry| {
+        if let Some(difference) = replay.apply(entry) {
+            stderr::warn(format!("judged again, {difference}"));
+        }
+    })?;
+    Ok(())
 }
 
 /// A run is named by its folder, or by the record in it.
@@ -55,10 +60,10 @@ fn run_folder(path: &Path) -> Result<&Path, EnvironmentError> {
         return Ok(path);
     }
 
-    let folder = path
-        .parent()
-        .filter(|folder| !folder.as_os_str().is_empty())
-        .unwrap_or(Path::new("."));
+    let folder = match path.parent() {
+        Some(parent) if !parent.as_os_str().is_empty() => parent,
+        _ => Path::new("."),
+    };
     if events_file(folder).file_name() == path.file_name() {
         return Ok(folder);
     }

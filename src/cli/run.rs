@@ -1,39 +1,32 @@
-//! `joinder run`: runs workflows one after the other.
+//! `joinder run`: from its arguments to a run, and from the run to an exit code.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf, absolute};
-use std::sync::Arc;
 
-use anyhow::{Context, anyhow};
-use tokio::task::JoinSet;
+use anyhow::anyhow;
 
-use super::args::{CountAs, OutputArgs, RoundArgs, RunArgs};
-use super::kinder::{InvokedAs, output};
-use super::rounds::{ScheduledCase, Seeded};
+use super::args::{CountAs, OutputArgs, RunArgs};
+use super::frontend::CliFrontend;
+use super::kinder::output::{self, KinderConsole};
+use super::select_cases::load_selected_cases;
 use super::{
-    Ended, Exit, Failure, Signals, case_setup, dry_run, list, load_workflows, rounds, stderr,
-    stdout,
+    CommandResult, Exit, Failure, InvokedAs, Signals, dry_run, list, rerun, stderr, stdout,
 };
-use crate::cluster::{self, Images};
-use crate::engine::Runtime;
-use crate::engine::label::Lifetime;
-use crate::event;
-use crate::event::Event;
-use crate::plan::{Artifacts as Place, Language, Plan, Request};
-use crate::report::{Artifacts, Reporter, Written};
-use crate::runner::CaseResult;
+use crate::plan::{Artifacts, Language, Plan, Request};
+use crate::runner::{
+    ConnectedEngine, FolderLayout, InconclusivePolicy, LATEST_LINK, RoundOptions, Run, RunFolder,
+    RunOptions, RunSummary, ScheduledCase, SeededCase, base_request, schedule_rounds,
+};
 use crate::state::Bus;
-use crate::step::World;
 use crate::sys::clock::Stamp;
+use crate::sys::random;
 use crate::sys::secret::mask;
 use crate::sys::self_usage::Cost;
 use crate::sys::shell::{self, quoted};
 use crate::sys::wait::multiply_limits;
-use crate::sys::{env, random};
 use crate::text::plain;
 
-/// A link to the folder of the last run.
-const LATEST: &str = "_artifacts/latest";
+pub(super) const RUN_ID_LENGTH: usize = 8;
 
 /// Which program's output and exit codes to use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,461 +37,301 @@ pub(super) enum OutputStyle {
     Kinder,
 }
 
-impl OutputStyle {
-    /// The default folder for artifacts.
-    fn folder(self, run: &str) -> PathBuf {
-        match self {
-            Self::Joinder => Path::new("_artifacts").join(run),
-            Self::Kinder => PathBuf::from(format!("kinder-test-workflow{run}")),
-        }
-    }
-}
-
-/// Everything that was requested, except the files.
-fn request(args: &RunArgs, style: OutputStyle, run: &str) -> Request {
-    let whole = |dir: &Path| absolute(dir).unwrap_or_else(|_| dir.to_owned());
-    let artifacts = match &args.artifacts {
-        Some(dir) => Place::Here(whole(dir)),
-        None if args.dry_run || args.list => Place::Else("<tmp-folder>".into()),
-        None => Place::Else(whole(&style.folder(run))),
-    };
-    Request {
-        name: args.nodes.name.clone(),
-        cases: args.select.cases.clone(),
-        artifacts,
-        ..load_workflows::request(&args.vars)
-    }
-}
-
-pub(super) async fn run(mut args: RunArgs, style: OutputStyle) -> Ended {
-    args.nodes.upgrade_image = args.upgrade_image.take();
+pub(super) async fn run(args: &RunArgs, style: OutputStyle) -> CommandResult {
     multiply_limits(args.nodes.patience);
-    let run = random::word(8)?;
-    let request = request(&args, style, &run);
-    let cases = cases(&args, &request)?;
-    let plans = || cases.iter().map(|(plan, _)| plan.as_ref());
+    let run_id = random::word(RUN_ID_LENGTH)?;
+    let options = run_options(args, style, &run_id);
+
+    let cases = load_cases(args, &options.request)?;
+    let plans: Vec<&Plan> = cases.iter().map(|case| case.plan.as_ref()).collect();
     if args.list {
-        return list::list(
-            &plans().collect::<Vec<_>>(),
-            OutputArgs {
-                output: args.output,
-            }
-            .format(false),
-        );
+        let format = OutputArgs {
+            output: args.output,
+        }
+        .format(false);
+        return list::list_cases(&plans, format);
     }
     if cases.is_empty() {
         // this is not an error, and nothing was tested
-        stderr::say(&match (&args.rounds.rerun_failed, args.select.partition) {
-            (Some(dir), _) => format!("no case of {} failed; nothing to run", dir.display()),
-            (None, partition) => {
-                format!(
-                    "partition {} contains no cases; nothing to run",
-                    partition.map_or(String::new(), |p| p.to_string())
-                )
-            }
-        });
+        stderr::print(&explain_empty_selection(args));
         return Ok(Exit::Passed);
     }
     if args.dry_run {
-        let as_kinder = |plan: &Plan| style == OutputStyle::Kinder && plan.language != Language::V2;
-        let describe = |plan: &Plan| {
-            if as_kinder(plan) {
-                output::dry_run(plan)
-            } else {
-                plain(&dry_run::describe(plan))
-            }
-        };
-        return stdout::write(&plans().map(describe).collect::<String>());
+        return print_dry_run(&plans, style);
     }
-    let turns = rounds::turns(&cases, &args.rounds)?;
-    let signals = Signals::listen();
-    signals.end(execute(&args, style, &run, turns, &request, &signals).await)
+
+    let schedule = schedule_rounds(&cases, &options.rounds)?;
+    let command = RunCommand {
+        args,
+        style,
+        run_id,
+        options,
+        signals: Signals::listen(),
+    };
+    let result = command.execute(schedule).await;
+    command.signals.apply_to_result(result)
 }
 
-/// The cases to run, each with the seed of its first round.
-fn cases(args: &RunArgs, request: &Request) -> Result<Vec<Seeded>, Failure> {
-    if let Some(dir) = &args.rounds.rerun_failed {
-        return rounds::failed(dir, request, &args.nodes);
+fn run_options(args: &RunArgs, style: OutputStyle, run_id: &str) -> RunOptions {
+    RunOptions {
+        request: Request {
+            name: args.nodes.name.clone(),
+            cases: args.select.cases.clone(),
+            artifacts: artifacts_for_templates(args, style, run_id),
+            ..base_request(&args.vars.vars)
+        },
+        nodes: args.node_options(),
+        rounds: RoundOptions {
+            repeat: args.rounds.repeat,
+            until_fail: args.rounds.until_fail,
+            ledger: args.rounds.ledger.clone(),
+        },
+        inconclusive: match args.inconclusive {
+            None => InconclusivePolicy::Report,
+            Some(CountAs::Pass) => InconclusivePolicy::CountAsPassed,
+            Some(CountAs::Fail) => InconclusivePolicy::CountAsFailed,
+        },
+        artifacts: args.artifacts.clone(),
+        layout: match style {
+            OutputStyle::Joinder => FolderLayout::Joinder,
+            OutputStyle::Kinder => FolderLayout::Kinder,
+        },
+        retain: args.nodes.retain,
+        verbose: args.verbose,
     }
-    let plans = load_workflows::plans(&args.files, request, &args.select)?;
+}
+
+/// The folder that a workflow in kinder's language knows as `ARTIFACTS`.
+fn artifacts_for_templates(args: &RunArgs, style: OutputStyle, run_id: &str) -> Artifacts {
+    if let Some(folder) = &args.artifacts {
+        return Artifacts::Here(absolute_if_possible(folder));
+    }
+    if args.dry_run || args.list {
+        return Artifacts::Else("<tmp-folder>".into());
+    }
+
+    let default = match style {
+        OutputStyle::Joinder => RunFolder::default_path(run_id),
+        OutputStyle::Kinder => PathBuf::from(format!("kinder-test-workflow{run_id}")),
+    };
+    Artifacts::Else(absolute_if_possible(&default))
+}
+
+fn absolute_if_possible(path: &Path) -> PathBuf {
+    absolute(path).unwrap_or_else(|_| path.to_owned())
+}
+
+fn load_cases(args: &RunArgs, request: &Request) -> Result<Vec<SeededCase>, Failure> {
+    if let Some(dir) = &args.rounds.rerun_failed {
+        return rerun::plan_failed_cases(dir, request, args);
+    }
+
+    let plans = load_selected_cases(&args.files, request, &args.select)?;
     let seed = match args.rounds.seed {
         Some(seed) => seed,
         None => random::seed()?,
     };
     Ok(plans
         .into_iter()
-        .map(|plan| (Arc::new(plan), seed))
+        .map(|plan| SeededCase::new(plan, seed))
         .collect())
 }
 
-async fn execute(
-    args: &RunArgs,
+fn explain_empty_selection(args: &RunArgs) -> String {
+    if let Some(dir) = &args.rounds.rerun_failed {
+        return format!("no case of {} failed; nothing to run", dir.display());
+    }
+    let partition = args
+        .select
+        .partition
+        .map(|partition| partition.to_string())
+        .unwrap_or_default();
+    format!("partition {partition} contains no cases; nothing to run")
+}
+
+fn print_dry_run(plans: &[&Plan], style: OutputStyle) -> CommandResult {
+    let mut text = String::new();
+    for plan in plans {
+        if style == OutputStyle::Kinder && plan.language != Language::V2 {
+            stderr::warn_each(&plan.topology.warnings);
+            text += &output::describe_plan(plan);
+        } else {
+            text += &plain(&dry_run::describe_plan(plan));
+        }
+    }
+    stdout::print_text(&text)
+}
+
+/// A call of `joinder run` that has cases to run.
+struct RunCommand<'a> {
+    args: &'a RunArgs,
     style: OutputStyle,
-    run: &str,
-    mut turns: Vec<ScheduledCase>,
-    request: &Request,
-    signals: &Signals,
-) -> Ended {
-    let began = Stamp::now();
-    // Workflows in kinder's language start the engine's client themselves, if they need it.
-    let engine = if turns.iter().any(|turn| turn.plan.language == Language::V2) {
-        Some(signals.engine().await?)
-    } else {
-        None
-    };
-    let is_first = !Path::new(LATEST).exists();
-    let dir = match &turns[..] {
-        [turn]
-            if let Language::V1 { artifacts } = &turn.plan.language
-                && (style == OutputStyle::Kinder || !artifacts.ends_with(style.folder(run))) =>
-        {
-            artifacts.clone()
-        }
-        _ => artifacts_dir(args.artifacts.as_deref(), run)?,
-    };
-    own_folders(&mut turns, &dir, request)?;
-    let mut artifacts = Artifacts::create(&dir)?;
-    let ledger = ledger(&args.rounds, &dir, run);
-    if let Some(path) = &ledger {
-        artifacts.append_rounds(path)?;
-    }
+    run_id: String,
+    options: RunOptions,
+    signals: Signals,
+}
 
-    let events = Bus::new();
-    let mut console = JoinSet::new();
-    if style == OutputStyle::Kinder {
-        // nobody else subscribes: an unread queue would keep all events until the run ends
-        console.spawn(output::console(events.subscribe()));
-    }
-    let engine_name = engine.as_ref().map_or_else(
-        || "no engine used".to_owned(),
-        |(_, about)| about.describe(),
-    );
-    let reporter = report(&events, Some(artifacts), args.verbose, run, engine_name);
+impl RunCommand<'_> {
+    async fn execute(&self, schedule: Vec<ScheduledCase>) -> CommandResult {
+        let started = Stamp::now();
+        let engine = self.connect_if_needed(&schedule).await?;
+        let is_first_run = !Path::new(LATEST_LINK).exists();
+        let cluster_names = cluster_names(&schedule);
 
-    let mut whole = CaseResult::default();
-    let (mut broken, mut is_clear) = (None, true);
-    if let Some((runtime, _)) = &engine {
-        sweep(runtime.as_ref(), &events, signals).await;
-    }
-    let lifetime = if args.nodes.retain {
-        Lifetime::Kept
-    } else {
-        Lifetime::Process
-    };
-    let no_images = Images::default();
-    for (at, turn) in turns.iter().enumerate() {
-        let plan = &turn.plan;
-        let folder = folder(at, turns.len(), turn);
-        let mut world = None;
-        if let Some((runtime, about)) = engine.as_ref().filter(|_| plan.language == Language::V2) {
-            match case_setup::world(
-                plan,
-                &args.nodes,
-                (run, turn.seed),
-                lifetime,
-                runtime,
-                &events,
-                &signals.stop,
-            )
-            .await
-            {
-                Ok(made) => {
-                    let kept = dir.join(&folder);
-                    world = Some((
-                        World {
-                            logs: Some(kept.join("nodes")),
-                            kubeconfig: Some(kept.join("kubeconfig")),
-                            ..made
-                        },
-                        about,
-                    ));
-                }
-                Err(e) => {
-                    broken = Some(Failure::from(e));
-                    break;
-                }
-            }
-        }
-        let began = Stamp::now();
-        begun(&dir, run);
-        let images = world
-            .as_ref()
-            .map_or(&no_images, |(world, _)| &world.images);
-        let place = (at + 1, turns.len());
-        events.publish(case_setup::started(
-            turn,
-            &args.vars.vars,
-            (images, &args.nodes),
-            place,
-            &folder,
-            repeat(args, style, turn),
-        ));
-        let result = match &mut world {
-            Some((world, about)) => {
-                case_setup::warn(world, about);
-                case_setup::run(plan, world, signals, args.nodes.retain).await
-            }
-            None => crate::runner::run_v1(plan, &events, &signals.stop).await,
+        let events = Bus::new();
+        // only if it is read: an unread queue would keep all events until the run ends
+        let console = match self.style {
+            OutputStyle::Kinder => Some(KinderConsole::start(&events)),
+            OutputStyle::Joinder => None,
         };
-        let CaseResult {
-            failed,
-            inconclusive,
-            left,
-            stopped,
-        } = result;
-        whole.failed = whole.failed.or_else(|| failed.clone());
-        is_clear &= !inconclusive;
-        match args.inconclusive {
-            Some(CountAs::Fail) if inconclusive => drop(whole.failed.get_or_insert_default()),
-            Some(_) => {}
-            None => whole.inconclusive |= inconclusive,
+        let run = Run {
+            id: &self.run_id,
+            options: &self.options,
+            engine: engine.as_ref(),
+            events: &events,
+            stop: &self.signals.stop,
+            frontend: &CliFrontend,
+            repeat_command: &|case| self.repeat_command(case),
+        };
+        let ended = run.execute(schedule).await?;
+
+        let setup_failure = ended.setup_error.map(Failure::from);
+        let exit = self.exit_code(ended.summary, setup_failure.as_ref());
+        let took = Stamp::now().since(started);
+        if self.args.verbose
+            && let Some(usage) = Cost::of_joinder()
+        {
+            events.note(format!("joinder itself used {}", usage.over(took)));
         }
-        whole.left |= left;
-        events.publish(Event::CaseFinished {
-            index: place.0,
-            failed,
-            inconclusive,
-            left,
-            stopped,
-            took: Stamp::now().since(began),
-        });
-        if signals.stop.soft.is_cancelled() || args.rounds.until_fail && whole.failed.is_some() {
-            break;
+        let artifacts_error = ended.recording.finish(exit.code(), took).await;
+        if let Some(console) = console {
+            console.finish(took, artifacts_error.is_none()).await;
         }
-    }
-    let exit = signals.or(broken.as_ref().map_or_else(
-        || Exit::of(&whole, signals.caught()),
-        |Failure(exit, _)| *exit,
-    ));
-    let exit = if style == OutputStyle::Kinder {
-        exit.as_kinder()
-    } else {
-        exit
-    };
-    let took = Stamp::now().since(began);
-    if let Some(cost) = Cost::of_joinder().filter(|_| args.verbose) {
-        events.note(format!("joinder itself used {}", cost.over(took)));
-    }
-    events.publish(Event::RunFinished {
-        exit: exit.code(),
-        took,
-    });
-    events.close();
-    let incomplete = reporter
-        .join_all()
-        .await
-        .into_iter()
-        .flatten()
-        .find_map(Result::err);
-    for tally in console.join_all().await {
-        // A reader that is gone does not change the result.
-        let _ = stdout::write(&plain(&tally.closing(took, incomplete.is_none())));
-    }
-    say_what_stays(
-        &turns,
-        args.nodes.retain && !signals.is_aborted(),
-        ledger.as_deref(),
-    );
-    match (broken, incomplete) {
-        (Some(broken), _) => Err(broken),
-        // A pass cannot be verified if its record is incomplete.
-        (None, Some(why)) if exit == Exit::Passed => {
-            Err(Exit::BadEnvironment.because(anyhow!("the artifacts are incomplete: {why}")))
+
+        if let Some(ledger) = &ended.ledger {
+            print_ledger_hint(ledger);
         }
-        (None, _) => {
-            if is_first && is_clear && exit == Exit::Passed {
-                say_what_is_next();
+        if self.options.retain && !self.signals.is_aborted() {
+            print_retain_hints(&cluster_names);
+        }
+
+        if let Some(failure) = setup_failure {
+            return Err(failure);
+        }
+        if exit == Exit::Passed {
+            // A pass cannot be verified if its record is incomplete.
+            if let Some(reason) = artifacts_error {
+                return Err(
+                    Exit::BadEnvironment.because(anyhow!("the artifacts are incomplete: {reason}"))
+                );
             }
-            Ok(exit)
+            if is_first_run && !ended.summary.has_inconclusive_case {
+                print_first_steps();
+            }
+        }
+        Ok(exit)
+    }
+
+    /// Workflows in kinder's language start the engine's client themselves, if they need it.
+    async fn connect_if_needed(
+        &self,
+        schedule: &[ScheduledCase],
+    ) -> anyhow::Result<Option<ConnectedEngine>> {
+        if schedule
+            .iter()
+            .any(|case| case.plan.language == Language::V2)
+        {
+            Ok(Some(self.signals.connect_engine().await?))
+        } else {
+            Ok(None)
+        }
+    }
+
+    fn exit_code(&self, summary: RunSummary, setup_failure: Option<&Failure>) -> Exit {
+        let exit = match setup_failure {
+            Some(failure) => failure.exit,
+            None => summary.conclusion.into(),
+        };
+        let exit = self.signals.apply_to_exit(exit);
+
+        match self.style {
+            OutputStyle::Joinder => exit,
+            OutputStyle::Kinder => exit.as_kinder(),
+        }
+    }
+
+    fn repeat_command(&self, case: &ScheduledCase) -> String {
+        match self.style {
+            OutputStyle::Joinder => joinder_repeat_command(self.args, case),
+            OutputStyle::Kinder => kinder_repeat_command(self.args, &case.plan),
         }
     }
 }
 
-/// Publishes a run's first event to a new reporter.
-pub(super) fn report(
-    events: &Bus,
-    artifacts: Option<Artifacts>,
-    verbose: bool,
-    run: &str,
-    engine: String,
-) -> JoinSet<Written> {
-    let mut reporter = JoinSet::new();
-    reporter.spawn(Reporter::new(artifacts, verbose).listen(events.subscribe()));
-    events.publish(Event::RunStarted {
-        format: event::FORMAT,
-        run: run.to_owned(),
-        joinder: env!("CARGO_PKG_VERSION").into(),
-        engine,
-    });
-    reporter
+/// The command that runs one case again, with all options that affect it.
+fn joinder_repeat_command(args: &RunArgs, case: &ScheduledCase) -> String {
+    let plan = &case.plan;
+    let mut words = vec!["joinder".to_owned(), "run".to_owned(), plan.file.clone()];
+
+    for (name, value) in &args.vars.vars {
+        words.extend(["--var".to_owned(), format!("{name}={value}")]);
+    }
+    if !plan.choice.is_empty() {
+        words.extend(["--case".to_owned(), list::format_choice(plan)]);
+    }
+    if case.rounds > 1 || plan.is_random() {
+        words.extend(["--seed".to_owned(), case.seed.to_string()]);
+    }
+    for (flag, value) in args.node_flags() {
+        if let Some(value) = value {
+            words.extend([flag.to_owned(), value]);
+        }
+    }
+
+    let masked: Vec<String> = words.iter().map(|word| mask(word).into_owned()).collect();
+    shell::line(&masked)
 }
 
-/// Prints what a new user can do after the first run that worked.
-fn say_what_is_next() {
-    let page = Path::new(LATEST).join("report.html");
-    if page.exists() {
-        let next = "`joinder get workflows` lists more examples, such as known bugs";
-        stderr::say(&format!(
-            "\nIt worked. Open {} to see what happened when. Next: {next}.",
-            page.display()
-        ));
+fn kinder_repeat_command(args: &RunArgs, plan: &Plan) -> String {
+    let mut command = format!("joinder test workflow {}", quoted(&plan.file));
+    if let Some(folder) = &args.artifacts {
+        command.push(' ');
+        command += &quoted(&folder.display().to_string());
     }
+    InvokedAs::detect().adapt_text(&command)
 }
 
-/// Prints where the rounds are recorded, and how to use clusters that were kept.
-fn say_what_stays(turns: &[ScheduledCase], retain: bool, ledger: Option<&Path>) {
-    if let Some(path) = ledger.map(|path| quoted(&path.display().to_string())) {
-        stderr::say(&format!(
-            "rounds are appended to {path}; `joinder report --rounds {path}` shows them"
-        ));
-    }
-    let made = turns
+/// The clusters that these cases create.
+fn cluster_names(schedule: &[ScheduledCase]) -> BTreeSet<String> {
+    schedule
         .iter()
-        .map(|turn| &turn.plan)
-        .filter(|plan| retain && plan.makes_nodes());
-    for name in made
-        .map(|plan| plan.topology.name.as_str())
-        .collect::<BTreeSet<_>>()
-    {
-        stderr::say(&format!(
+        .filter(|case| case.plan.makes_nodes())
+        .map(|case| case.plan.topology.name.clone())
+        .collect()
+}
+
+fn print_ledger_hint(ledger: &Path) {
+    let path = quoted(&ledger.display().to_string());
+    stderr::print(&format!(
+        "rounds are appended to {path}; `joinder report --rounds {path}` shows them"
+    ));
+}
+
+fn print_retain_hints(cluster_names: &BTreeSet<String>) {
+    for name in cluster_names {
+        stderr::print(&format!(
             "cluster kept because of --retain: joinder get nodes --name {name}; joinder delete cluster --name {name}"
         ));
     }
 }
 
-/// Removes what crashed runs left behind.
-async fn sweep(runtime: &dyn Runtime, events: &Bus, signals: &Signals) {
-    match cluster::collect_garbage(runtime, case_setup::REMOVAL, &signals.stop.hard).await {
-        Ok(report) => {
-            if !report.removed.is_empty() {
-                events.note(format!(
-                    "removed leftovers of crashed runs: {}",
-                    report.removed.join(", ")
-                ));
-            }
-            if !report.left.is_empty() {
-                events.warn(format!(
-                    "could not remove leftovers of crashed runs: {}",
-                    report.left.join("; ")
-                ));
-            }
-        }
-        Err(e) => events.warn(e.to_string()),
-    }
-}
-
-/// Each of several cases gets its own folder. A file of version 1 needs its path before it is expanded.
-fn own_folders(turns: &mut [ScheduledCase], dir: &Path, request: &Request) -> Result<(), Failure> {
-    let of = turns.len();
-    for (at, turn) in turns
-        .iter_mut()
-        .enumerate()
-        .filter(|(_, turn)| of > 1 && turn.plan.language != Language::V2)
-    {
-        let own = dir.join(folder(at, of, turn));
-        let request = Request {
-            artifacts: Place::Here(absolute(&own).unwrap_or(own)),
-            ..request.clone()
-        };
-        let again = crate::kinder::plans(Path::new(&turn.plan.file), &request);
-        let again = again.map_err(|problems| Exit::BadFile.because(anyhow!("{problems}")))?;
-        if let Some(again) = again.plans.into_iter().next() {
-            turn.plan = Arc::new(again);
-        }
-    }
-    Ok(())
-}
-
-pub(super) fn artifacts_dir(asked: Option<&Path>, run: &str) -> anyhow::Result<PathBuf> {
-    if let Some(dir) = asked
-        .map(Path::to_owned)
-        .or_else(|| env::var("ARTIFACTS").map(PathBuf::from))
-    {
-        return Ok(dir);
-    }
-    let base = PathBuf::from("_artifacts");
-    std::fs::create_dir_all(&base)
-        .context("cannot create ./_artifacts; name another folder with --artifacts")?;
-    Ok(base.join(run))
-}
-
-/// The file that records the result of each round; `None` if there is only one round and no file was named.
-fn ledger(args: &RoundArgs, dir: &Path, run: &str) -> Option<PathBuf> {
-    let several = args.repeat.is_some() || args.until_fail;
-    let base = if dir.ends_with(run) {
-        dir.parent().unwrap_or(dir)
-    } else {
-        dir
-    };
-    args.ledger
-        .clone()
-        .or_else(|| several.then(|| base.join("rounds.jsonl")))
-}
-
-/// Makes this run the latest one when its first case starts, if its artifacts are next to those of other runs.
-pub(super) fn begun(dir: &Path, run: &str) {
-    if dir == Path::new("_artifacts").join(run) {
-        let _ = std::fs::remove_file(LATEST);
-        let _ = std::os::unix::fs::symlink(run, LATEST);
-    }
-}
-
-/// The command that runs one case again, with all options that affect it.
-fn repeat(args: &RunArgs, style: OutputStyle, turn: &ScheduledCase) -> String {
-    let plan = &turn.plan;
-    if style == OutputStyle::Kinder {
-        let dir = args
-            .artifacts
-            .as_ref()
-            .map(|dir| format!(" {}", quoted(&dir.display().to_string())))
-            .unwrap_or_default();
-        return InvokedAs::look().words(&format!(
-            "joinder test workflow {}{dir}",
-            quoted(&plan.file)
+/// Prints what a new user can do after the first run that worked.
+fn print_first_steps() {
+    let page = Path::new(LATEST_LINK).join("report.html");
+    if page.exists() {
+        stderr::print(&format!(
+            "\nIt worked. Open {} to see what happened when. Next: `joinder get workflows` lists more examples, such as known bugs.",
+            page.display()
         ));
     }
-    let mut words = vec!["joinder".to_owned(), "run".to_owned(), plan.file.clone()];
-    let mut option = |name: &str, value: Option<String>| {
-        words.extend(value.into_iter().flat_map(|value| [name.to_owned(), value]))
-    };
-    for (name, value) in &args.vars.vars {
-        option("--var", Some(format!("{name}={value}")));
-    }
-    option(
-        "--case",
-        Some(list::choice(plan)).filter(|choice| !choice.is_empty()),
-    );
-    option(
-        "--seed",
-        (turn.rounds > 1 || plan.is_random()).then(|| turn.seed.to_string()),
-    );
-    for (name, value) in rounds::options(&args.nodes) {
-        option(name, value);
-    }
-    let masked: Vec<String> = words.iter().map(|word| mask(word).into_owned()).collect();
-    shell::line(&masked)
-}
-
-/// The case's folder in the run's folder if there are several cases: its index and a safe form of its name.
-fn folder(at: usize, of: usize, turn: &ScheduledCase) -> String {
-    if of == 1 {
-        return String::new();
-    }
-    let safe = |c: char| {
-        if c.is_ascii_alphanumeric() || "-_.=".contains(c) {
-            c
-        } else {
-            '_'
-        }
-    };
-    let mut name: String = mask(&turn.name()).chars().map(safe).take(100).collect();
-    // The bus must not take `token=_redacted_` for a secret: its listeners would use another folder.
-    if mask(&name) != name {
-        name = name.replace('=', "-");
-    }
-    format!(
-        "{:0width$}-{name}",
-        at + 1,
-        width = of.to_string().len().max(2)
-    )
 }

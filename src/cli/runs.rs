@@ -1,27 +1,29 @@
 //! `joinder get runs`: the runs in a folder, read from the first and last events of each.
 
 use std::fs::{self, File};
-use std::io::{BufRead, Read, Seek, SeekFrom};
+use std::io::{self, BufRead, Read, Seek, SeekFrom};
 use std::path::Path;
 
 use anyhow::Context;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{Ended, Output, stderr, stdout};
+use super::stdout::Printout;
+use super::{CommandResult, OutputFormat, stderr};
 use crate::record::events_file;
 use crate::sys::input;
 
 /// The cases of a run begin after its first event and perhaps some notes.
-const FIRST: usize = 20;
-/// Longest line that is read.
-const LONGEST: u64 = 64 << 10;
+const MAX_LINES_BEFORE_FIRST_CASE: u64 = 20;
+const MAX_LINE_BYTES: u64 = 64 << 10;
 
 /// A run as described by its events; fields are missing if the file is damaged.
-#[derive(Debug, PartialEq, Eq, Serialize)]
-struct Kept {
+#[derive(Debug, Default, PartialEq, Eq, Serialize)]
+struct RecordedRun {
+    /// Of its folder.
     name: String,
-    run: Option<String>,
+    #[serde(rename = "run")]
+    id: Option<String>,
     /// RFC 3339.
     began: Option<String>,
     /// The file of its first case.
@@ -30,128 +32,157 @@ struct Kept {
     exit: Option<u64>,
 }
 
-pub(super) fn runs(dir: &Path, output: Output) -> Ended {
-    let kept = list(dir)?;
-    if kept.is_empty() && matches!(output, Output::Name | Output::Table) {
-        stderr::say(&format!("no runs in {}", dir.display()));
+impl RecordedRun {
+    fn row(&self) -> [String; 4] {
+        let began = without_fraction_of_second(self.began.as_deref().unwrap_or("?"));
+        let workflow = self.workflow.as_deref().unwrap_or("?");
+        let exit = match self.exit {
+            Some(code) => code.to_string(),
+            None => "unfinished".to_owned(),
+        };
+        [self.name.clone(), began, workflow.to_owned(), exit]
     }
-    let or = |text: &Option<String>| text.clone().unwrap_or_else(|| "?".into());
-    let row = |k: &Kept| {
-        let exit = k
-            .exit
-            .map_or_else(|| "unfinished".to_owned(), |exit| exit.to_string());
-        let began = or(&k.began);
-        let began = began
-            .split_once('.')
-            .map_or(began.clone(), |(seconds, _)| format!("{seconds}Z"));
-        [k.name.clone(), began, or(&k.workflow), exit]
-    };
-    stdout::rows(
-        output,
-        ["NAME", "BEGAN", "WORKFLOW", "EXIT"],
-        kept.iter().map(row).collect(),
-        &json!(kept),
-    )
+}
+
+fn without_fraction_of_second(time: &str) -> String {
+    match time.split_once('.') {
+        Some((seconds, _fraction)) => format!("{seconds}Z"),
+        None => time.to_owned(),
+    }
+}
+
+pub(super) fn list_runs(dir: &Path, format: OutputFormat) -> CommandResult {
+    let runs = find_runs(dir)?;
+    if runs.is_empty() && format.is_text() {
+        stderr::print(&format!("no runs in {}", dir.display()));
+    }
+
+    let rows = runs.iter().map(RecordedRun::row).collect();
+    Printout::table(["NAME", "BEGAN", "WORKFLOW", "EXIT"], rows, json!(runs)).print(format)
 }
 
 /// Is `dir` a run, or a folder with runs?
 pub(super) fn has_runs(dir: &Path) -> bool {
-    list(dir).is_ok_and(|runs| !runs.is_empty())
+    find_runs(dir).is_ok_and(|runs| !runs.is_empty())
 }
 
 /// The runs in `dir`, oldest first, or `dir` itself if it is a run.
-fn list(dir: &Path) -> anyhow::Result<Vec<Kept>> {
-    let read = |path: &Path, name: String| {
-        let events = events_file(path);
-        events
-            .is_file()
-            .then(|| {
-                kept(&events, name).with_context(|| format!("cannot read {}", events.display()))
-            })
-            .transpose()
-    };
-    if let Some(own) = read(dir, dir.display().to_string())? {
-        return Ok(vec![own]);
+fn find_runs(dir: &Path) -> anyhow::Result<Vec<RecordedRun>> {
+    if let Some(run) = read_run_folder(dir, dir.display().to_string())? {
+        return Ok(vec![run]);
     }
-    let mut all = Vec::new();
-    if !dir.try_exists().unwrap_or(true) {
-        return Ok(all);
+    if let Ok(false) = dir.try_exists() {
+        return Ok(Vec::new());
     }
-    for entry in fs::read_dir(dir)
-        .with_context(|| format!("cannot read folder {}", dir.display()))?
-        .flatten()
-    {
+
+    let mut runs = Vec::new();
+    let entries =
+        fs::read_dir(dir).with_context(|| format!("cannot read folder {}", dir.display()))?;
+    for entry in entries.flatten() {
         // skips the link `latest`
-        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            all.extend(read(
-                &entry.path(),
-                entry.file_name().to_string_lossy().into_owned(),
-            )?);
+        if !entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            continue;
+        }
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if let Some(run) = read_run_folder(&entry.path(), name)? {
+            runs.push(run);
         }
     }
-    all.sort_by(|a, b| (&a.began, &a.name).cmp(&(&b.began, &b.name)));
-    Ok(all)
+
+    runs.sort_by_key(|run| (run.began.clone(), run.name.clone()));
+    Ok(runs)
 }
 
-fn kept(events: &Path, name: String) -> std::io::Result<Kept> {
-    let mut kept = Kept {
+/// `None` if the folder has no events.
+fn read_run_folder(folder: &Path, name: String) -> anyhow::Result<Option<RecordedRun>> {
+    let events = events_file(folder);
+    if !events.is_file() {
+        return Ok(None);
+    }
+
+    let run =
+        read_run(&events, name).with_context(|| format!("cannot read {}", events.display()))?;
+    Ok(Some(run))
+}
+
+fn read_run(events: &Path, name: String) -> io::Result<RecordedRun> {
+    let mut run = RecordedRun {
         name,
-        run: None,
-        began: None,
-        workflow: None,
-        exit: None,
+        ..RecordedRun::default()
     };
-    let mut lines = input::open(events)?.take(FIRST as u64 * LONGEST);
-    for _ in 0..FIRST {
+
+    let mut head = input::open(events)?.take(MAX_LINES_BEFORE_FIRST_CASE * MAX_LINE_BYTES);
+    for _ in 0..MAX_LINES_BEFORE_FIRST_CASE {
         let mut line = Vec::new();
-        lines.read_until(b'\n', &mut line)?;
+        head.read_until(b'\n', &mut line)?;
         // A damaged line is skipped; later ones may be fine.
         let Ok(event) = serde_json::from_slice::<Value>(&line) else {
             continue;
         };
-        let text = |key: &str| event[key].as_str().map(str::to_owned);
-        match event["type"].as_str() {
-            Some("run-started") => (kept.run, kept.began) = (text("run"), text("wall")),
-            Some("case-started") => {
-                kept.workflow = text("file");
-                break;
-            }
-            _ => {}
+
+        if event["type"] == "run-started" {
+            run.id = string_field(&event, "run");
+            run.began = string_field(&event, "wall");
+        } else if event["type"] == "case-started" {
+            run.workflow = string_field(&event, "file");
+            break;
         }
     }
-    let tail = tail(events)?;
-    let last = tail
+
+    run.exit = read_exit_code(events)?;
+    Ok(run)
+}
+
+fn string_field(event: &Value, key: &str) -> Option<String> {
+    event[key].as_str().map(str::to_owned)
+}
+
+/// `None` unless the last line is the end of the run.
+fn read_exit_code(events: &Path) -> io::Result<Option<u64>> {
+    let tail = read_tail(events)?;
+    let last_line = tail
         .trim_ascii_end()
-        .rsplit(|b| *b == b'\n')
+        .rsplit(|byte| *byte == b'\n')
         .next()
         .unwrap_or_default();
-    let last: Value = serde_json::from_slice(last).unwrap_or_default();
-    kept.exit = last["exit"]
-        .as_u64()
-        .filter(|_| last["type"] == "run-finished");
-    Ok(kept)
+    let last_event: Value = serde_json::from_slice(last_line).unwrap_or_default();
+
+    if last_event["type"] == "run-finished" {
+        Ok(last_event["exit"].as_u64())
+    } else {
+        Ok(None)
+    }
 }
 
 /// The end of a text, with at least its last line.
-fn tail(path: &Path) -> std::io::Result<Vec<u8>> {
+fn read_tail(path: &Path) -> io::Result<Vec<u8>> {
     let mut file = File::open(path)?;
-    let mut tail = Vec::new();
-    if input::is_plain_utf8(&file)? {
-        let length = file.metadata()?.len();
-        file.seek(SeekFrom::Start(length.saturating_sub(LONGEST)))?;
-        file.take(LONGEST).read_to_end(&mut tail)?;
-        return Ok(tail);
+    if !input::is_plain_utf8(&file)? {
+        // a compressed file can only be read from its start
+        return read_last_line(input::open(path)?);
     }
 
-    // a compressed file can only be read from its start
-    let mut reader = input::open(path)?;
+    let length = file.metadata()?.len();
+    file.seek(SeekFrom::Start(length.saturating_sub(MAX_LINE_BYTES)))?;
+    let mut tail = Vec::new();
+    file.take(MAX_LINE_BYTES).read_to_end(&mut tail)?;
+    Ok(tail)
+}
+
+/// The last line that is not blank.
+fn read_last_line(mut reader: impl BufRead) -> io::Result<Vec<u8>> {
+    let mut last_line = Vec::new();
     loop {
         let mut line = Vec::new();
-        if reader.by_ref().take(LONGEST).read_until(b'\n', &mut line)? == 0 {
-            return Ok(tail);
+        let length = reader
+            .by_ref()
+            .take(MAX_LINE_BYTES)
+            .read_until(b'\n', &mut line)?;
+        if length == 0 {
+            return Ok(last_line);
         }
         if !line.trim_ascii().is_empty() {
-            tail = line;
+            last_line = line;
         }
     }
 }
@@ -164,52 +195,52 @@ mod tests {
     const CASE: &str = r#"{"seq":2,"mono_ns":2,"wall":"2026-12-01T15:03:22Z","type":"case-started","file":"workflows/join/single.yaml"}"#;
     const FINISHED: &str = r#"{"seq":3,"mono_ns":3,"wall":"2026-12-01T15:03:23Z","type":"run-finished","exit":100,"took":{"secs":1,"nanos":0}}"#;
 
-    fn of(text: &str) -> Kept {
+    fn run_with_events(text: &str) -> RecordedRun {
         let dir = tempfile::tempdir().expect("a folder");
         fs::create_dir(dir.path().join("ab")).expect("made");
         fs::write(dir.path().join("ab/events.jsonl"), text).expect("written");
         std::os::unix::fs::symlink("ab", dir.path().join("latest")).expect("linked");
-        let mut all = list(dir.path()).expect("read");
-        assert_eq!(all.len(), 1, "the link does not count");
-        let own = list(&dir.path().join("ab")).expect("read");
-        assert_eq!(own[0].exit, all[0].exit, "a run's own folder is read too");
-        all.remove(0)
-    }
 
-    #[test]
-    fn a_whole_file_tells_all() {
-        let kept = of(&format!("{STARTED}\n{CASE}\n{FINISHED}\n"));
-        assert_eq!((kept.run.as_deref(), kept.exit), (Some("ab"), Some(100)));
-        assert_eq!(kept.workflow.as_deref(), Some("workflows/join/single.yaml"));
+        let mut runs = find_runs(dir.path()).expect("read");
+        assert_eq!(runs.len(), 1, "the link does not count");
+        let from_run_folder = find_runs(&dir.path().join("ab")).expect("read");
         assert_eq!(
-            kept.began.as_deref(),
-            Some("2026-12-01T15:03:21.302137231Z")
+            from_run_folder[0].exit, runs[0].exit,
+            "a run's own folder is read too"
         );
+        runs.remove(0)
     }
 
     #[test]
-    fn a_torn_file_tells_what_it_has() {
-        let whole = format!("{STARTED}\n{CASE}\n{FINISHED}\n");
-        for cut in 0..whole.len() - 1 {
-            let kept = of(&whole[..cut]);
-            assert_eq!(kept.exit, None, "{cut}");
+    fn a_complete_file_gives_all_fields() {
+        let run = run_with_events(&format!("{STARTED}\n{CASE}\n{FINISHED}\n"));
+
+        assert_eq!(run.id.as_deref(), Some("ab"));
+        assert_eq!(run.exit, Some(100));
+        assert_eq!(run.workflow.as_deref(), Some("workflows/join/single.yaml"));
+        assert_eq!(run.began.as_deref(), Some("2026-12-01T15:03:21.302137231Z"));
+    }
+
+    #[test]
+    fn a_torn_file_gives_the_fields_that_it_has() {
+        let complete = format!("{STARTED}\n{CASE}\n{FINISHED}\n");
+        for length in 0..complete.len() - 1 {
+            let run = run_with_events(&complete[..length]);
+            assert_eq!(run.exit, None, "{length}");
             assert_eq!(
-                kept.workflow.is_some(),
-                cut > STARTED.len() + CASE.len(),
-                "{cut}"
+                run.workflow.is_some(),
+                length > STARTED.len() + CASE.len(),
+                "{length}"
             );
         }
-        assert_eq!(of("\0\0\0\nnot json\n").began, None);
-        assert_eq!(
-            of(&format!("half of a li\n{STARTED}\n{CASE}\n"))
-                .run
-                .as_deref(),
-            Some("ab")
-        );
+
+        assert_eq!(run_with_events("\0\0\0\nnot json\n").began, None);
+        let after_torn_line = run_with_events(&format!("half of a li\n{STARTED}\n{CASE}\n"));
+        assert_eq!(after_torn_line.id.as_deref(), Some("ab"));
     }
 
     #[test]
     fn a_folder_that_is_not_there_holds_no_run() {
-        assert_eq!(list(Path::new("/no/such/folder")).expect("fine"), []);
+        assert_eq!(find_runs(Path::new("/no/such/folder")).expect("fine"), []);
     }
 }

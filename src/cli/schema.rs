@@ -4,12 +4,13 @@
 
 use anyhow::Context;
 
-use super::{Ended, Exit, stdout};
+use super::{CommandResult, Exit, stdout};
 use crate::sys::packed::packed;
 
-pub(super) fn schema() -> Ended {
+pub(super) fn print_schema() -> CommandResult {
     let schema = packed!("schema/workflow.v2.json")
         .text()
-        .context("cannot unpack the schema from joinder");
-    stdout::verbatim(&schema.map_err(|error| Exit::Unexpected.because(error))?)
+        .context("cannot unpack the schema from joinder")
+        .map_err(|error| Exit::Unexpected.because(error))?;
+    stdout::print_verbatim(&schema)
 }

@@ -1,44 +1,21 @@
-//! What every command needs: the engine, and a stop token that signals set.
+//! Lets signals stop a command, and decide its exit code.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::connect::connect_engine;
 use super::{EnvironmentError, Exit, Failure, stderr};
-use crate::engine::docker::DockerEngine;
-use crate::engine::timeouts::{Deadline, SHORT, limited};
-use crate::engine::{Engine, Runtime, RuntimeError};
+use crate::engine::Runtime;
+use crate::runner::ConnectedEngine;
 use crate::sys::signal::{Caught, Handlers};
 use crate::sys::stop::Stop;
 
-/// Time limit for finding a cluster's nodes and connecting to their agents.
-pub(super) const ATTACH: Duration = Duration::from_secs(10);
-
-/// Connects to the engine. Every call has a time limit, also this one.
-pub(super) async fn engine() -> Result<Arc<dyn Runtime>, RuntimeError> {
-    let docker = limited(
-        SHORT,
-        "reach",
-        "the container engine",
-        DockerEngine::connect(),
-    )
-    .await?;
-    Ok(Arc::new(Deadline::new(Arc::new(docker))))
-}
-
-/// The engine and its description.
-pub(super) async fn reach() -> Result<(Arc<dyn Runtime>, Engine), RuntimeError> {
-    let runtime = engine().await?;
-    let about = runtime.engine().await?;
-    Ok((runtime, about))
-}
-
-/// A stop token that the first and second signal set.
 pub(super) struct Signals {
+    /// The first and the second signal request its two levels.
     pub(super) stop: Stop,
-    caught: watch::Receiver<Option<Caught>>,
+    first_signal: watch::Receiver<Option<Caught>>,
     /// Listens until this is dropped.
     _listener: JoinSet<()>,
 }
@@ -46,60 +23,66 @@ pub(super) struct Signals {
 impl Signals {
     pub(super) fn listen() -> Self {
         let stop = Stop::new();
-        let (tx, caught) = watch::channel(None);
+        let (sender, first_signal) = watch::channel(None);
+
         let mut listener = JoinSet::new();
         match Handlers::install() {
-            Ok(handlers) => drop(listener.spawn(handlers.listen(stop.clone(), tx))),
-            Err(e) => stderr::say(&format!(
-                "warning: cannot handle signals, so Ctrl-C will leave containers behind: {e}"
+            Ok(handlers) => {
+                listener.spawn(handlers.listen(stop.clone(), sender));
+            }
+            Err(error) => stderr::warn(format!(
+                "cannot handle signals, so Ctrl-C will leave containers behind: {error}"
             )),
         }
         Self {
             stop,
-            caught,
+            first_signal,
             _listener: listener,
         }
     }
 
-    /// The engine and its description, unless a signal arrives first.
-    pub(super) async fn engine(&self) -> anyhow::Result<(Arc<dyn Runtime>, Engine)> {
+    /// Connects to the engine, unless a signal arrives first.
+    pub(super) async fn connect_engine(&self) -> anyhow::Result<ConnectedEngine> {
         tokio::select! {
             biased;
             () = self.stop.soft.cancelled() => anyhow::bail!("cannot reach the container engine: stopped"),
-            reached = reach() => Ok(reached?),
+            engine = connect_engine() => Ok(engine?),
         }
     }
 
-    /// The engine alone.
-    pub(super) async fn runtime(&self) -> Result<Arc<dyn Runtime>, Failure> {
-        Ok(self.end(self.engine().await)?.0)
+    /// Like [`Self::connect_engine`], with [`Self::apply_to_result`] applied.
+    pub(super) async fn connect_runtime(&self) -> Result<Arc<dyn Runtime>, Failure> {
+        let engine = self.apply_to_result(self.connect_engine().await)?;
+        Ok(engine.runtime)
     }
 
     /// Sets the exit code of a failure to the signal's if one arrived. After an abort, its reason is the only result.
-    pub(super) fn end<T, E: Into<Failure>>(&self, done: Result<T, E>) -> Result<T, Failure> {
-        let done = match self.stop.abort.reason() {
-            Some(reason) => Err(EnvironmentError(reason.to_owned()).into()),
-            None => done.map_err(Into::into),
+    pub(super) fn apply_to_result<T, E: Into<Failure>>(
+        &self,
+        result: Result<T, E>,
+    ) -> Result<T, Failure> {
+        let mut failure: Failure = match (self.stop.abort.reason(), result) {
+            (Some(reason), _) => EnvironmentError(reason.to_owned()).into(),
+            (None, Err(error)) => error.into(),
+            (None, Ok(value)) => return Ok(value),
         };
-        done.map_err(|Failure(exit, text)| Failure(self.or(exit), text))
-    }
 
-    /// Whether the command was stopped because its environment is unusable.
-    pub(super) fn is_aborted(&self) -> bool {
-        self.stop.abort.reason().is_some()
+        failure.exit = self.apply_to_exit(failure.exit);
+        Err(failure)
     }
 
     /// The signal's exit code if one arrived, else that of an abort, else `exit`.
-    pub(super) fn or(&self, exit: Exit) -> Exit {
-        match self.caught() {
+    pub(super) fn apply_to_exit(&self, exit: Exit) -> Exit {
+        let signal = *self.first_signal.borrow();
+        match signal {
             Some(signal) => Exit::Signal(signal),
             None if self.is_aborted() => Exit::BadEnvironment,
             None => exit,
         }
     }
 
-    /// The first signal.
-    pub(super) fn caught(&self) -> Option<Caught> {
-        *self.caught.borrow()
+    /// Whether the command was stopped because its environment is unusable.
+    pub(super) fn is_aborted(&self) -> bool {
+        self.stop.abort.reason().is_some()
     }
 }

@@ -1,32 +1,43 @@
 //! Messages on standard error.
 
-use std::io::Write;
+use std::fmt::Display;
+use std::io::{self, Write};
 
-use super::{Ended, Exit, Failure, InvokedAs};
+use super::{CommandResult, Exit, InvokedAs};
 use crate::report::printable;
 
-/// Shows why a command failed, and returns its exit code.
-pub(super) fn exit(ended: Ended) -> Exit {
-    ended.unwrap_or_else(|Failure(exit, text)| {
-        say(&text);
-        exit
-    })
+/// Prints one or more lines.
+pub(super) fn print(text: &str) {
+    let text = InvokedAs::detect().adapt_text(text);
+    let _ = writeln!(io::stderr().lock(), "{}", printable(&text));
 }
 
-/// The exit code of a removal. Prints what could not be removed.
-pub(super) fn after_removal(left: &[String]) -> Exit {
-    if left.is_empty() {
+pub(super) fn warn(warning: impl Display) {
+    print(&format!("warning: {warning}"));
+}
+
+pub(super) fn warn_each(warnings: &[String]) {
+    for warning in warnings {
+        warn(warning);
+    }
+}
+
+/// Prints why a command failed, if it did, and returns its exit code.
+pub(super) fn report_result(result: CommandResult) -> Exit {
+    match result {
+        Ok(exit) => exit,
+        Err(failure) => {
+            print(&failure.message);
+            failure.exit
+        }
+    }
+}
+
+/// Prints what could not be removed, and returns the exit code of the removal.
+pub(super) fn report_leftovers(leftovers: &[String]) -> Exit {
+    if leftovers.is_empty() {
         return Exit::Passed;
     }
-    say(&format!("error: could not remove {}", left.join("; ")));
+    print(&format!("error: could not remove {}", leftovers.join("; ")));
     Exit::Left
-}
-
-/// Writes one or more lines.
-pub(super) fn say(text: &str) {
-    let _ = writeln!(
-        std::io::stderr().lock(),
-        "{}",
-        printable(&InvokedAs::look().words(text))
-    );
 }

@@ -1,5 +1,6 @@
 //! Writes data to standard output: names, tables, JSON, YAML.
 
+use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
@@ -7,92 +8,128 @@ use std::os::fd::AsFd;
 use anyhow::Context;
 use serde_json::Value;
 
-use super::{Ended, Exit, Output};
+use super::{CommandResult, Exit, OutputFormat};
 use crate::report::{harmless, harmless_json, printable};
+use crate::sys::process::Pipe;
 use crate::sys::secret::mask_json;
 
-/// Prints rows in the requested format; the first column is the name.
-pub(super) fn rows<const N: usize>(
-    output: Output,
-    head: [&str; N],
-    rows: Vec<[String; N]>,
-    all: &Value,
-) -> Ended {
-    let names = rows
-        .iter()
-        .map(|row| format!("{}\n", row[0]))
-        .collect::<Vec<_>>()
-        .concat();
-    data(output, &names, &table(head, rows), all)
+/// The result of a command, in each form that `--output` can ask for.
+pub(super) struct Printout {
+    /// Printed one per line.
+    pub(super) names: Vec<String>,
+    /// For people.
+    pub(super) text: String,
+    /// For JSON and YAML.
+    pub(super) data: Value,
 }
 
-/// Prints names, a text for people, or everything, as requested.
-pub(super) fn data(output: Output, names: &str, text: &str, all: &Value) -> Ended {
-    match output {
-        Output::Name => write(names),
-        Output::Table => write(text),
-        Output::Json => json(all),
-        Output::Yaml => {
-            document(&serde_saphyr::to_string(&mask_json(all)).context("cannot write YAML")?)
+impl Printout {
+    /// The first column has the names.
+    pub(super) fn table<const N: usize>(
+        header: [&str; N],
+        rows: Vec<[String; N]>,
+        data: Value,
+    ) -> Self {
+        Self {
+            names: rows.iter().map(|row| row[0].clone()).collect(),
+            text: format_table(header, rows),
+            data,
+        }
+    }
+
+    pub(super) fn print(&self, format: OutputFormat) -> CommandResult {
+        match format {
+            OutputFormat::Name => print_lines(&self.names),
+            OutputFormat::Table => print_text(&self.text),
+            OutputFormat::Json => print_json(&self.data),
+            OutputFormat::Yaml => print_yaml(&self.data),
         }
     }
 }
 
-/// Columns of equal width.
-pub(super) fn table<const N: usize>(head: [&str; N], mut rows: Vec<[String; N]>) -> String {
-    rows.insert(0, head.map(str::to_owned));
-    let widths: Vec<usize> = (0..N)
-        .map(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or(0))
-        .collect();
-    let line = |row: &[String; N]| {
-        let cells: Vec<String> = row
-            .iter()
-            .zip(&widths)
-            .map(|(cell, width)| format!("{cell:<width$}  "))
-            .collect();
-        format!("{}\n", cells.concat().trim_end())
-    };
-    rows.iter().map(line).collect()
+/// Pads each column to its widest cell.
+pub(super) fn format_table<const N: usize>(
+    header: [&str; N],
+    mut rows: Vec<[String; N]>,
+) -> String {
+    rows.insert(0, header.map(str::to_owned));
+
+    let mut widths = [0; N];
+    for row in &rows {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = cell.len().max(*width);
+        }
+    }
+
+    let mut table = String::new();
+    for row in &rows {
+        let mut line = String::new();
+        for (cell, width) in row.iter().zip(widths) {
+            let _ = write!(line, "{cell:<width$}  ");
+        }
+        let _ = writeln!(table, "{}", line.trim_end());
+    }
+    table
 }
 
-/// JSON, indented.
-pub(super) fn json(data: &Value) -> Ended {
-    verbatim(&harmless_json(&format!("{:#}\n", mask_json(data))))
+fn print_lines(lines: &[String]) -> CommandResult {
+    let mut text = String::new();
+    for line in lines {
+        let _ = writeln!(text, "{line}");
+    }
+    print_text(&text)
 }
 
-/// Writes text for people, without secrets and without commands for a terminal or a CI system.
-pub(super) fn write(text: &str) -> Ended {
-    verbatim(&printable(text))
+pub(super) fn print_json(data: &Value) -> CommandResult {
+    let indented = format!("{:#}\n", mask_json(data));
+    print_verbatim(&harmless_json(&indented))
 }
 
-/// Writes Markdown or YAML whose values were masked and quoted: masking the whole could break its syntax.
-pub(super) fn document(text: &str) -> Ended {
-    verbatim(&harmless(text))
+fn print_yaml(data: &Value) -> CommandResult {
+    let yaml = serde_saphyr::to_string(&mask_json(data)).context("cannot write YAML")?;
+    print_document(&yaml)
 }
 
-/// Writes a file that the user has asked for, such as a kubeconfig, unchanged.
-pub(super) fn verbatim(text: &str) -> Ended {
-    // Not through `Stdout`, which ignores errors on a closed descriptor.
-    let out = io::stdout().as_fd().try_clone_to_owned().map(File::from);
-    written(out.and_then(|mut out| out.write_all(text.as_bytes())))
+/// Prints text for people, without secrets and without commands for a terminal or a CI system.
+pub(super) fn print_text(text: &str) -> CommandResult {
+    print_verbatim(&printable(text))
 }
 
-/// Passes on output of another program.
-pub(super) fn forward(is_error: bool, bytes: &[u8]) -> io::Result<()> {
-    if is_error {
+/// Prints Markdown or YAML whose values were masked and quoted: masking the whole could break its syntax.
+pub(super) fn print_document(text: &str) -> CommandResult {
+    print_verbatim(&harmless(text))
+}
+
+/// Prints a file that the user has asked for, such as a kubeconfig, unchanged.
+pub(super) fn print_verbatim(text: &str) -> CommandResult {
+    check_write(write_to_descriptor(text.as_bytes()))
+}
+
+/// Not through `Stdout`, which ignores errors on a closed descriptor.
+fn write_to_descriptor(bytes: &[u8]) -> io::Result<()> {
+    let descriptor = io::stdout().as_fd().try_clone_to_owned()?;
+    File::from(descriptor).write_all(bytes)
+}
+
+/// Passes on output of another program, to the stream that it was written to.
+pub(super) fn forward(pipe: Pipe, bytes: &[u8]) -> io::Result<()> {
+    if pipe == Pipe::Err {
         return io::stderr().write_all(bytes);
     }
-    let mut out = io::stdout();
-    out.write_all(bytes)?;
+
+    let mut stdout = io::stdout();
+    stdout.write_all(bytes)?;
     // a prompt has no line end
-    out.flush()
+    stdout.flush()
 }
 
-/// The result of writing to standard output. Its reader may have stopped (`| head`).
-pub(super) fn written(result: io::Result<()>) -> Ended {
+/// What a write to standard output means for the command. That its reader has stopped (`| head`) is no failure.
+pub(super) fn check_write(result: io::Result<()>) -> CommandResult {
     match result {
-        Err(e) if e.kind() != io::ErrorKind::BrokenPipe => Err(Exit::Unexpected
-            .because(anyhow::Error::new(e).context("cannot write to standard output"))),
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            let error = anyhow::Error::new(error).context("cannot write to standard output");
+            Err(Exit::Unexpected.because(error))
+        }
         _ => Ok(Exit::Passed),
     }
 }

@@ -8,106 +8,101 @@ use anyhow::Context;
 use console::Term;
 use futures_util::StreamExt;
 use nix::sys::termios::{SetArg, Termios, cfmakeraw, tcgetattr, tcsetattr};
-use tokio::io::{AsyncWriteExt, copy};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::io::{AsyncWrite, AsyncWriteExt, copy};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::JoinSet;
 
 use super::args::ExecArgs;
 use super::{OutputError, stdout};
-use crate::agent::Pipe;
 use crate::engine::docker::DockerEngine;
 use crate::engine::timeouts::{SHORT, limited};
 use crate::engine::{Exec, Pieces, Runtime};
 use crate::sys::stop::Stop;
 
-/// A terminal that passes every key on, such as Ctrl-C, until this is dropped.
-struct Raw(Termios);
+/// Makes the terminal pass every key on, such as Ctrl-C, until this is dropped.
+struct RawMode {
+    original_settings: Termios,
+}
 
-impl Raw {
-    fn set(before: Termios) -> nix::Result<Self> {
-        let mut raw = before.clone();
-        cfmakeraw(&mut raw);
-        tcsetattr(stdin(), SetArg::TCSANOW, &raw)?;
-        Ok(Self(before))
+impl RawMode {
+    fn enable(original_settings: Termios) -> nix::Result<Self> {
+        let mut raw_settings = original_settings.clone();
+        cfmakeraw(&mut raw_settings);
+        tcsetattr(stdin(), SetArg::TCSANOW, &raw_settings)?;
+        Ok(Self { original_settings })
     }
 }
 
-impl Drop for Raw {
+impl Drop for RawMode {
     fn drop(&mut self) {
-        let _ = tcsetattr(stdin(), SetArg::TCSANOW, &self.0);
+        let _ = tcsetattr(stdin(), SetArg::TCSANOW, &self.original_settings);
     }
 }
 
 /// Runs the command and returns its exit code.
-pub(super) async fn connect(
+pub(super) async fn run_interactively(
     container: &str,
     args: &ExecArgs,
     env: BTreeMap<String, String>,
     stop: &Stop,
 ) -> anyhow::Result<u8> {
-    let terminal = args
-        .tty
-        .then(|| tcgetattr(stdin()))
-        .transpose()
-        .context("-t needs a terminal; for a pipe or a file, use only -i")?;
+    let terminal_settings = if args.tty {
+        Some(tcgetattr(stdin()).context("-t needs a terminal; for a pipe or a file, use only -i")?)
+    } else {
+        None
+    };
+
     let engine = Arc::new(DockerEngine::connect().await?);
     let env = env
         .into_iter()
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
-    let start = engine.start_exec(container, &args.command, env, args.tty);
-    let Exec {
-        id,
-        mut input,
-        output,
-    } = limited(SHORT, "run a command in container", container, start).await?;
-    let _raw = terminal.map(Raw::set).transpose()?;
-    let mut tasks = JoinSet::new();
-    tasks.spawn(async move {
-        // the command sees the end of a pipe or a file
-        let _ = copy(&mut tokio::io::stdin(), &mut input).await;
-        let _ = input.shutdown().await;
-    });
+    let starting = engine.start_exec(container, &args.command, env, args.tty);
+    let Exec { id, input, output } =
+        limited(SHORT, "run a command in container", container, starting).await?;
+
+    let _raw_mode = terminal_settings.map(RawMode::enable).transpose()?;
+    let mut background_tasks = JoinSet::new();
+    background_tasks.spawn(forward_input(input));
     if args.tty {
-        let (engine, id, mut resized) = (
-            engine.clone(),
-            id.clone(),
-            signal(SignalKind::window_change())?,
-        );
-        tasks.spawn(async move {
-            loop {
-                // fails when the command has ended
-                let _ = engine.resize(&id, Term::stdout().size()).await;
-                resized.recv().await;
-            }
-        });
+        let resizes = signal(SignalKind::window_change())?;
+        background_tasks.spawn(forward_terminal_size(engine.clone(), id.clone(), resizes));
     }
-    follow(engine.as_ref(), &id, output, container, stop).await
+    forward_output(engine.as_ref(), &id, output, container, stop).await
+}
+
+async fn forward_input(mut input: impl AsyncWrite + Unpin) {
+    let _ = copy(&mut tokio::io::stdin(), &mut input).await;
+    // the command sees the end of a pipe or a file
+    let _ = input.shutdown().await;
+}
+
+async fn forward_terminal_size(engine: Arc<DockerEngine>, exec_id: String, mut resizes: Signal) {
+    loop {
+        // fails when the command has ended
+        let _ = engine.resize(&exec_id, Term::stdout().size()).await;
+        resizes.recv().await;
+    }
 }
 
 /// Passes on the output of a command that the engine runs, and returns its exit code.
-pub(super) async fn follow(
+pub(super) async fn forward_output(
     runtime: &dyn Runtime,
-    id: &str,
+    exec_id: &str,
     mut output: Pieces,
-    name: &str,
+    container: &str,
     stop: &Stop,
 ) -> anyhow::Result<u8> {
     loop {
-        let piece = tokio::select! {
-            piece = output.next() => piece,
-            () = stop.soft.cancelled() => anyhow::bail!("stopped, but the command in {name} continues"),
+        let chunk = tokio::select! {
+            chunk = output.next() => chunk,
+            () = stop.soft.cancelled() => anyhow::bail!("stopped, but the command in {container} continues"),
         };
-        match piece.transpose()? {
-            Some((pipe, bytes)) => {
-                stdout::forward(pipe == Pipe::Err, &bytes).map_err(OutputError)?
-            }
-            None => break,
-        }
+        let Some(chunk) = chunk else { break };
+        let (pipe, bytes) = chunk?;
+        stdout::forward(pipe, &bytes).map_err(OutputError)?;
     }
-    Ok(runtime
-        .exec_code(id)
-        .await?
-        .and_then(|code| u8::try_from(code).ok())
-        .unwrap_or(1))
+
+    let code = runtime.exec_code(exec_id).await?;
+    Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
 }

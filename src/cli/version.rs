@@ -2,47 +2,77 @@
 
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{Ended, Output, engine, stdout};
+use super::connect::connect_engine;
+use super::stdout::Printout;
+use super::{CommandResult, OutputFormat};
 use crate::engine::Engine;
 use crate::event;
 use crate::image::default_versions;
 use crate::sys::wait::timeout;
 
-/// Printing versions should not wait long for an engine.
-const QUICK: Duration = Duration::from_secs(2);
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+const COMMIT: Option<&str> = option_env!("JOINDER_COMMIT");
+const TARGET: &str = env!("JOINDER_TARGET");
 
-pub(super) async fn version(output: Option<Output>) -> Ended {
-    let number = env!("CARGO_PKG_VERSION");
-    let output = output.unwrap_or(Output::Table);
-    let reach = async { engine().await.ok()?.engine().await.ok() };
-    let engine = if output == Output::Name {
+/// Printing versions should not wait long for an engine.
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub(super) async fn print_version(format: Option<OutputFormat>) -> CommandResult {
+    let format = format.unwrap_or(OutputFormat::Table);
+    let engine = if format == OutputFormat::Name {
         None
     } else {
-        timeout(QUICK, reach).await.ok().flatten()
+        ask_engine().await
     };
-    let data = json!({
-        "version": number,
-        "commit": option_env!("JOINDER_COMMIT"),
-        "target": env!("JOINDER_TARGET"),
-        "kubernetes": default_versions::KUBERNETES,
-        "etcd": default_versions::ETCD,
-        "events": event::FORMAT,
-        "engine": engine.as_ref().map(|e| json!({"name": e.name, "api": e.api, "cgroups": e.cgroup_version, "arch": e.arch})),
-    });
-    let commit = option_env!("JOINDER_COMMIT")
+
+    let printout = Printout {
+        names: vec![VERSION.to_owned()],
+        text: versions_text(engine.as_ref()),
+        data: versions_json(engine.as_ref()),
+    };
+    printout.print(format)
+}
+
+async fn ask_engine() -> Option<Engine> {
+    match timeout(ENGINE_TIMEOUT, connect_engine()).await {
+        Ok(Ok(engine)) => Some(engine.info),
+        _ => None,
+    }
+}
+
+fn versions_text(engine: Option<&Engine>) -> String {
+    let commit = COMMIT
         .map(|commit| format!(", commit {commit}"))
         .unwrap_or_default();
-    let text = format!(
-        "joinder {number}{commit}, {}\nby default: Kubernetes {}, etcd {}\nevents: format {}\nengine: {}\n",
-        env!("JOINDER_TARGET"),
+    let engine = engine.map_or_else(|| "not reached".to_owned(), Engine::describe);
+
+    format!(
+        "joinder {VERSION}{commit}, {TARGET}\nby default: Kubernetes {}, etcd {}\nevents: format {}\nengine: {engine}\n",
         default_versions::KUBERNETES,
         default_versions::ETCD,
         event::FORMAT,
-        engine
-            .as_ref()
-            .map_or_else(|| "not reached".to_owned(), Engine::describe)
-    );
-    stdout::data(output, &format!("{number}\n"), &text, &data)
+    )
+}
+
+fn versions_json(engine: Option<&Engine>) -> Value {
+    json!({
+        "version": VERSION,
+        "commit": COMMIT,
+        "target": TARGET,
+        "kubernetes": default_versions::KUBERNETES,
+        "etcd": default_versions::ETCD,
+        "events": event::FORMAT,
+        "engine": engine.map(engine_json),
+    })
+}
+
+fn engine_json(engine: &Engine) -> Value {
+    json!({
+        "name": engine.name,
+        "api": engine.api,
+        "cgroups": engine.cgroup_version,
+        "arch": engine.arch,
+    })
 }

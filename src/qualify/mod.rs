@@ -1,8 +1,25 @@
-//! What `joinder qualify` makes of ledgers: which rounds count, which test runs next, and the page.
+//! Compares two versions of Kubernetes: runs the examples with both, and makes a page from the ledger of their rounds.
 
 mod candidate;
+mod catalog;
 mod comparison;
-mod differences;
+mod error;
+mod folder;
+mod images;
+mod page;
+mod results;
+mod rounds;
+mod schedule;
+mod test;
+mod timing;
 
-pub use candidate::{Candidate, Side};
-pub use comparison::{Comparison, Finding, Test};
+pub(crate) use candidate::{Candidate, Side};
+pub(crate) use catalog::{VersionPair, largest_cluster, load_tests};
+pub(crate) use comparison::Comparison;
+pub(crate) use error::QualifyError;
+pub(crate) use folder::ComparisonFolder;
+pub(crate) use images::ImagePair;
+pub(crate) use page::{Finding, Page};
+pub(crate) use rounds::RoundRunner;
+pub(crate) use schedule::next_round;
+pub(crate) use test::Test;

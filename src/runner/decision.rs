@@ -1,6 +1,6 @@
-//! Decides whether a case has passed. Pure: a live run and the replay of its record both call [`decide`], and nothing else decides.
+//! Decides whether a case has passed. Pure: a live run and the replay of its record both call [`decide_case`], and nothing else decides.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::facts::{CaseFacts, TaskFacts};
 use crate::event::{Judgement, Outcome, Verdict};
@@ -8,27 +8,67 @@ use crate::expect::{Affected, Assessment, FailedPart, FailedTask, Failure, Known
 use crate::invariant::{Invariant, InvariantVerdict};
 use crate::plan::{Plan, Task};
 
-/// The result of a case.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CaseResult {
     /// The first task whose failure counts, a violated invariant, or a known failure that did not happen.
+    // RENAME: first_failure
     pub failed: Option<String>,
     /// Was something judged inconclusive?
     pub inconclusive: bool,
     /// Could something not be removed?
+    // RENAME: has_leftovers
     pub left: bool,
     /// Did a signal stop it before anything had failed?
     pub stopped: bool,
 }
 
+impl CaseResult {
+    pub(crate) fn conclusion(&self, policy: InconclusivePolicy) -> Conclusion {
+        if self.failed.is_some() {
+            return Conclusion::Failed;
+        }
+        match policy {
+            InconclusivePolicy::CountAsFailed if self.inconclusive => Conclusion::Failed,
+            InconclusivePolicy::Report if self.inconclusive => Conclusion::Inconclusive,
+            _ if self.left => Conclusion::Leftovers,
+            _ => Conclusion::Passed,
+        }
+    }
+}
+
+/// The result of a case or a run in one word, from best to worst.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Conclusion {
+    #[default]
+    Passed,
+    /// All passed, but something could not be removed.
+    Leftovers,
+    Inconclusive,
+    Failed,
+}
+
+/// What an inconclusive case means for its run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum InconclusivePolicy {
+    Report,
+    CountAsPassed,
+    CountAsFailed,
+}
+
 /// The result of a case, and the verdicts that can only be given at its end.
 #[derive(Debug)]
-pub(super) struct Decision<'a> {
+pub(super) struct Decision<'plan> {
     pub(super) result: CaseResult,
     /// The verdicts on invariants, with those violations marked as known that belong to a known failure.
     pub(super) invariants: Vec<InvariantVerdict>,
-    /// The verdicts on known failures that did not happen, each with its task.
-    pub(super) absent_bugs: Vec<(&'a Task, Judgement)>,
+    pub(super) absent_bugs: Vec<AbsentBug<'plan>>,
+}
+
+/// The verdict on a known failure that did not happen.
+#[derive(Debug)]
+pub(super) struct AbsentBug<'plan> {
+    pub(super) task: &'plan Task,
+    pub(super) judgement: Judgement,
 }
 
 /// What a task means for its case.
@@ -53,74 +93,50 @@ pub(super) enum TaskFailure {
     Counts,
 }
 
-/// Decides a case.
-pub(super) fn decide<'a>(plan: &'a Plan, facts: &CaseFacts) -> Decision<'a> {
-    let planned: BTreeMap<usize, &Task> = plan.all_tasks().map(|task| (task.index, task)).collect();
-    let tasks: Vec<DecidedTask<'_, '_>> = facts
-        .tasks
-        .iter()
-        .filter_map(|facts| {
-            planned
-                .get(&facts.index)
-                .map(|task| DecidedTask::new(task, facts, &plan.known_bad))
-        })
-        .collect();
+pub(super) fn decide_case<'plan>(plan: &'plan Plan, facts: &CaseFacts) -> Decision<'plan> {
+    let tasks = decide_tasks(plan, facts);
     let invariants: Vec<InvariantVerdict> = facts
         .invariants
         .iter()
-        .map(|verdict| excuse(verdict, &tasks))
+        .map(|verdict| excuse_known_violation(verdict, &tasks))
         .collect();
 
-    let failed_fault = facts
-        .standing_faults
-        .iter()
-        .find(|(_, judgement)| judgement.verdict == Verdict::Fail);
-    let failed_fault = failed_fault
-        .and_then(|(index, _)| planned.get(index))
-        .map(|task| task.name.clone());
-    let outside_tasks = failed_fault.or_else(|| facts.first_violation.clone());
-    let stopped = facts
-        .tasks_before_signal
-        .is_some_and(|count| first_failed(plan, tasks.iter().take(count)).is_none());
-    let stopped = stopped && outside_tasks.is_none();
+    let failure_outside_tasks = first_failure_outside_tasks(plan, facts);
+    let stopped =
+        failure_outside_tasks.is_none() && had_no_failed_task_at_signal(plan, facts, &tasks);
 
-    let mut failed = first_failed(plan, tasks.iter()).or(outside_tasks);
+    let mut failed = first_failed_task(plan, &tasks).or(failure_outside_tasks);
     // a signal may be the cause of what is found at the end
     if failed.is_none() && facts.tasks_before_signal.is_none() {
-        failed = invariants
-            .iter()
-            .find(|verdict| fails_case(verdict))
-            .map(|verdict| verdict.judgement.name.clone());
+        failed = first_failed_invariant(&invariants);
     }
 
+    let mut absent_bugs = Vec::new();
     let ran_to_its_end =
-        failed.is_none() && !stopped && tasks.iter().all(|task| !task.has_known_failure());
-    let absent_bugs = if ran_to_its_end {
-        judge_absent_bugs(&plan.known_bad, &tasks)
-    } else {
-        Vec::new()
-    };
-    let unexpected_pass = absent_bugs
-        .iter()
-        .find(|(_, judgement)| judgement.verdict == Verdict::Fail);
-    let failed = failed.or(unexpected_pass.map(|(task, _)| task.name.clone()));
+        failed.is_none() && !stopped && !tasks.iter().any(DecidedTask::has_known_failure);
+    if ran_to_its_end {
+        absent_bugs = judge_absent_bugs(&plan.known_bad, &tasks);
+        failed = first_unexpected_pass(&absent_bugs);
+    }
 
     let inconclusive = tasks.iter().any(|task| task.decision.inconclusive)
-        || any_inconclusive(facts.standing_faults.iter().map(|(_, judgement)| judgement))
+        || any_inconclusive(facts.standing_faults.iter().map(|fault| &fault.judgement))
         || any_inconclusive(invariants.iter().map(|verdict| &verdict.judgement));
+
+    let result = CaseResult {
+        failed,
+        inconclusive,
+        left: facts.has_leftovers,
+        stopped,
+    };
     Decision {
-        result: CaseResult {
-            failed,
-            inconclusive,
-            left: facts.left,
-            stopped,
-        },
+        result,
         invariants,
         absent_bugs,
     }
 }
 
-/// The part of [`decide`] that is about one task. A live run needs it when the task ends, to know whether the next one runs.
+/// The part of [`decide_case`] that is about one task. A live run needs it when the task ends, to know whether the next one runs.
 ///
 /// `ignoreError` covers every failure, also a timeout or a command that did not start; kinder's covers only a non-zero exit code.
 pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> TaskDecision {
@@ -131,10 +147,8 @@ pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]
         known_bugs: Vec::new(),
     };
     if facts.assessment.is_none() && depends_on_verdicts(task, facts, known_bad) {
-        return TaskDecision {
-            outcome: Outcome::Stopped,
-            ..decision
-        };
+        decision.outcome = Outcome::Stopped;
+        return decision;
     }
     if task.ignore_error {
         return decision;
@@ -147,14 +161,13 @@ pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]
         return decision;
     }
 
-    let expectations = task.expect.each().count();
-    let failed = FailedTask {
+    let failed_task = FailedTask {
         name: &task.name,
         failures: &failures,
         residues: &assessment.residues,
-        expectations,
+        expectations: task.expect.each().count(),
     };
-    let explanation = failed.explain(known_bad, &facts.builds);
+    let explanation = failed_task.explain(known_bad, &facts.builds);
     decision.inconclusive |= explanation.verdict == Verdict::Inconclusive;
     decision.known_bugs = explanation.judgements;
     decision.failure = match explanation.verdict {
@@ -166,17 +179,13 @@ pub(super) fn decide_task(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]
     decision
 }
 
-/// Is this a violation that makes the case fail? Objects that the clean-up leaves behind have their own exit code.
-fn fails_case(verdict: &InvariantVerdict) -> bool {
-    verdict.judgement.verdict == Verdict::Fail && verdict.invariant != Invariant::NothingLeft
-}
-
 /// Could the verdicts change what the step's outcome means? A step that passed may miss its expectations, and one that failed may be meant
 /// to fail.
 fn depends_on_verdicts(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -> bool {
     if facts.step.outcome.reason().is_none() {
-        return !task.expect.is_empty() || !facts.faults.is_empty();
+        return !task.expect.is_empty() || !facts.fault_verdicts.is_empty();
     }
+
     let may_be_known = known_bad.iter().any(|entry| {
         entry.fails.step == task.name && entry.affects(&facts.builds) == Affected::Yes
     });
@@ -185,39 +194,48 @@ fn depends_on_verdicts(task: &Task, facts: &TaskFacts, known_bad: &[KnownBad]) -
 
 /// All that went wrong in a task, except joins that were to fail.
 fn unexpected_failures(facts: &TaskFacts, assessment: &Assessment) -> Vec<Failure> {
-    let mut failures: Vec<Failure> = facts.step.failures.iter().map(Failure::of_step).collect();
-    failures.retain(|failure| {
-        failure
+    let mut failures = Vec::new();
+    for failure in facts.step.failures.iter().map(Failure::of_step) {
+        let was_expected = failure
             .node
             .as_ref()
-            .is_none_or(|node| !assessment.failed_as_expected.contains(node))
-    });
+            .is_some_and(|node| assessment.failed_as_expected.contains(node));
+        if !was_expected {
+            failures.push(failure);
+        }
+    }
 
     // `joins` reports a failed join once more
-    let failed_nodes: BTreeSet<String> = failures
-        .iter()
-        .filter_map(|failure| failure.node.clone())
-        .collect();
-    let further = assessment.failures.iter().filter(|failure| {
-        failure
+    let failed_nodes = nodes_named_by(&failures);
+    for failure in &assessment.failures {
+        let is_repeated = failure
             .node
             .as_ref()
-            .is_none_or(|node| !failed_nodes.contains(node))
-    });
-    failures.extend(further.cloned());
+            .is_some_and(|node| failed_nodes.contains(node));
+        if !is_repeated {
+            failures.push(failure.clone());
+        }
+    }
 
     if facts.assessment.is_some() {
-        failures.extend(Failure::of_verdicts(FailedPart::Fault, &facts.faults));
+        failures.extend(Failure::of_verdicts(
+            FailedPart::Fault,
+            &facts.fault_verdicts,
+        ));
     }
     failures
 }
 
-/// The nodes that the failures name; if they name none, all on which kubeadm ran.
-fn affected_nodes(failures: &[Failure], kubeadm_nodes: BTreeSet<String>) -> BTreeSet<String> {
-    let named: BTreeSet<String> = failures
+fn nodes_named_by(failures: &[Failure]) -> BTreeSet<String> {
+    failures
         .iter()
         .filter_map(|failure| failure.node.clone())
-        .collect();
+        .collect()
+}
+
+/// The nodes that the failures name; if they name none, all on which kubeadm ran.
+fn affected_nodes(failures: &[Failure], kubeadm_nodes: BTreeSet<String>) -> BTreeSet<String> {
+    let named = nodes_named_by(failures);
     if named.is_empty() {
         kubeadm_nodes
     } else {
@@ -227,20 +245,12 @@ fn affected_nodes(failures: &[Failure], kubeadm_nodes: BTreeSet<String>) -> BTre
 
 /// A task that has run.
 struct DecidedTask<'plan, 'facts> {
-    task: &'plan Task,
+    planned: &'plan Task,
     facts: &'facts TaskFacts,
     decision: TaskDecision,
 }
 
-impl<'plan, 'facts> DecidedTask<'plan, 'facts> {
-    fn new(task: &'plan Task, facts: &'facts TaskFacts, known_bad: &[KnownBad]) -> Self {
-        Self {
-            task,
-            facts,
-            decision: decide_task(task, facts, known_bad),
-        }
-    }
-
+impl DecidedTask<'_, '_> {
     fn has_known_failure(&self) -> bool {
         matches!(self.decision.failure, TaskFailure::Known { .. })
     }
@@ -250,48 +260,126 @@ impl<'plan, 'facts> DecidedTask<'plan, 'facts> {
     }
 }
 
-/// The name of the first task whose failure counts. A task of a group counts through its group, which may ignore it.
-fn first_failed<'a>(
-    plan: &Plan,
-    tasks: impl Iterator<Item = &'a DecidedTask<'a, 'a>>,
-) -> Option<String> {
-    let mut failed = tasks
-        .filter(|task| task.decision.failure == TaskFailure::Counts)
-        .map(|task| task.task);
-    failed
-        .find(|task| plan.tasks.iter().any(|outer| outer.index == task.index))
-        .map(|task| task.name.clone())
+fn decide_tasks<'plan, 'facts>(
+    plan: &'plan Plan,
+    case: &'facts CaseFacts,
+) -> Vec<DecidedTask<'plan, 'facts>> {
+    let mut tasks = Vec::new();
+    for facts in &case.tasks {
+        if let Some(planned) = find_task(plan, facts.index) {
+            let decision = decide_task(planned, facts, &plan.known_bad);
+            tasks.push(DecidedTask {
+                planned,
+                facts,
+                decision,
+            });
+        }
+    }
+    tasks
 }
 
-/// The verdict on an invariant. Some violations follow from a failed join: they are known if that node has failed in a known way.
-fn excuse(verdict: &InvariantVerdict, tasks: &[DecidedTask<'_, '_>]) -> InvariantVerdict {
+pub(super) fn find_task(plan: &Plan, index: usize) -> Option<&Task> {
+    plan.all_tasks().find(|task| task.index == index)
+}
+
+/// The name of the first task whose failure counts. A task of a group counts through its group, which may ignore it.
+fn first_failed_task(plan: &Plan, tasks: &[DecidedTask<'_, '_>]) -> Option<String> {
+    let failed = tasks.iter().find(|task| {
+        task.decision.failure == TaskFailure::Counts && is_top_level(plan, task.planned)
+    })?;
+    Some(failed.planned.name.clone())
+}
+
+fn is_top_level(plan: &Plan, task: &Task) -> bool {
+    plan.tasks
+        .iter()
+        .any(|top_level| top_level.index == task.index)
+}
+
+/// `false` if there was no signal.
+fn had_no_failed_task_at_signal(
+    plan: &Plan,
+    facts: &CaseFacts,
+    tasks: &[DecidedTask<'_, '_>],
+) -> bool {
+    let Some(count) = facts.tasks_before_signal else {
+        return false;
+    };
+    let tasks_before_signal = &tasks[..count.min(tasks.len())];
+    first_failed_task(plan, tasks_before_signal).is_none()
+}
+
+/// The task whose standing fault has failed, else the invariant that was violated while the tasks ran.
+fn first_failure_outside_tasks(plan: &Plan, facts: &CaseFacts) -> Option<String> {
+    let failed_fault = facts
+        .standing_faults
+        .iter()
+        .find(|fault| fault.judgement.verdict == Verdict::Fail);
+
+    match failed_fault.and_then(|fault| find_task(plan, fault.task_index)) {
+        Some(task) => Some(task.name.clone()),
+        None => facts.first_violation.clone(),
+    }
+}
+
+/// Objects that the clean-up leaves behind do not fail the case: they have their own exit code.
+fn first_failed_invariant(invariants: &[InvariantVerdict]) -> Option<String> {
+    let failed = invariants.iter().find(|verdict| {
+        verdict.judgement.verdict == Verdict::Fail && verdict.invariant != Invariant::NothingLeft
+    })?;
+    Some(failed.judgement.name.clone())
+}
+
+/// The first task that had to fail and did not.
+fn first_unexpected_pass(absent_bugs: &[AbsentBug<'_>]) -> Option<String> {
+    let bug = absent_bugs
+        .iter()
+        .find(|bug| bug.judgement.verdict == Verdict::Fail)?;
+    Some(bug.task.name.clone())
+}
+
+/// Some violations follow from a failed join: they are known if that node has failed in a known way.
+fn excuse_known_violation(
+    verdict: &InvariantVerdict,
+    tasks: &[DecidedTask<'_, '_>],
+) -> InvariantVerdict {
     let mut verdict = verdict.clone();
     let follows_from_join =
         verdict.judgement.verdict == Verdict::Fail && verdict.invariant.about().known_with_join;
+
     if follows_from_join
-        && verdict
-            .node
-            .as_ref()
-            .is_some_and(|node| tasks.iter().any(|task| task.has_known_failure_on(node)))
+        && let Some(node) = &verdict.node
+        && tasks.iter().any(|task| task.has_known_failure_on(node))
     {
         verdict.judgement.verdict = Verdict::Known;
     }
     verdict
 }
 
-/// The verdicts on the entries of `knownBad` in a case without failures. A task that was skipped proves nothing.
-fn judge_absent_bugs<'a>(
+/// The verdicts on the entries of `knownBad` in a case without failures.
+fn judge_absent_bugs<'plan>(
     known_bad: &[KnownBad],
-    tasks: &[DecidedTask<'a, '_>],
-) -> Vec<(&'a Task, Judgement)> {
-    let judge = |entry: &KnownBad| {
-        let ran = tasks.iter().find(|ran| ran.task.name == entry.fails.step)?;
-        Some((
-            ran.task,
-            entry.judge_pass(&ran.facts.builds, !ran.decision.inconclusive)?,
-        ))
-    };
-    known_bad.iter().filter_map(judge).collect()
+    tasks: &[DecidedTask<'plan, '_>],
+) -> Vec<AbsentBug<'plan>> {
+    let mut absent_bugs = Vec::new();
+    for entry in known_bad {
+        // a task that was skipped proves nothing
+        let Some(task) = tasks
+            .iter()
+            .find(|task| task.planned.name == entry.fails.step)
+        else {
+            continue;
+        };
+
+        let is_conclusive = !task.decision.inconclusive;
+        if let Some(judgement) = entry.judge_pass(&task.facts.builds, is_conclusive) {
+            absent_bugs.push(AbsentBug {
+                task: task.planned,
+                judgement,
+            });
+        }
+    }
+    absent_bugs
 }
 
 fn any_inconclusive<'a>(judgements: impl IntoIterator<Item = &'a Judgement>) -> bool {

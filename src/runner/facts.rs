@@ -3,14 +3,14 @@
 use crate::event::{Judgement, Outcome, StepFailure};
 use crate::expect::{Assessment, Build, Builds};
 use crate::invariant::InvariantVerdict;
+use crate::sys::stop::Stop;
 
 /// What has happened in a case so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CaseFacts {
     /// The tasks that ran, in the order of their ends. Those of a group come before the group.
     pub(super) tasks: Vec<TaskFacts>,
-    /// Verdicts on faults that no task has healed, each with the index of the task that injected it.
-    pub(super) standing_faults: Vec<(usize, Judgement)>,
+    pub(super) standing_faults: Vec<StandingFault>,
     /// The first invariant that was reported as violated while the tasks ran.
     pub(super) first_violation: Option<String>,
     /// The verdicts on invariants that have waited for the end of the case.
@@ -18,19 +18,35 @@ pub(super) struct CaseFacts {
     /// How many tasks had ended when a signal was noticed.
     pub(super) tasks_before_signal: Option<usize>,
     /// Whether something could not be removed.
-    pub(super) left: bool,
+    pub(super) has_leftovers: bool,
+}
+
+impl CaseFacts {
+    /// Remembers how far the case had come, the first time that `stop` is seen to be requested.
+    pub(super) fn note_signal(&mut self, stop: &Stop) {
+        if stop.soft.is_cancelled() {
+            self.tasks_before_signal.get_or_insert(self.tasks.len());
+        }
+    }
+}
+
+/// A fault that no task has healed.
+#[derive(Clone, Debug)]
+pub(super) struct StandingFault {
+    /// The task that injected it.
+    pub(super) task_index: usize,
+    pub(super) judgement: Judgement,
 }
 
 /// What has happened in a task.
 #[derive(Clone, Debug)]
 pub(super) struct TaskFacts {
     pub(super) index: usize,
-    pub(super) step: StepEnd,
+    pub(super) step: StepResult,
     pub(super) builds: Builds,
     /// `None` if the task was stopped before its expectations were judged.
     pub(super) assessment: Option<Assessment>,
-    /// The verdicts on its faults.
-    pub(super) faults: Vec<Judgement>,
+    pub(super) fault_verdicts: Vec<Judgement>,
 }
 
 impl TaskFacts {
@@ -38,13 +54,12 @@ impl TaskFacts {
     pub(super) fn judgements(&self) -> impl Iterator<Item = &Judgement> {
         self.assessment
             .iter()
-            .flat_map(|assessment| assessment.judgements.iter().chain(&self.faults))
+            .flat_map(|assessment| assessment.judgements.iter().chain(&self.fault_verdicts))
     }
 }
 
-/// How a step ended.
 #[derive(Clone, Debug)]
-pub(super) struct StepEnd {
+pub(super) struct StepResult {
     pub(super) outcome: Outcome,
     /// What the reason of the outcome consists of.
     pub(super) failures: Vec<StepFailure>,
@@ -52,13 +67,12 @@ pub(super) struct StepEnd {
     pub(super) failed_joins: Option<usize>,
 }
 
-impl From<Outcome> for StepEnd {
+impl From<Outcome> for StepResult {
     fn from(outcome: Outcome) -> Self {
-        let failures = outcome
-            .reason()
-            .map(|reason| StepFailure { node: None, reason })
-            .into_iter()
-            .collect();
+        let failures = match outcome.reason() {
+            Some(reason) => vec![StepFailure { node: None, reason }],
+            None => Vec::new(),
+        };
         Self {
             outcome,
             failures,
@@ -78,15 +92,17 @@ impl OwnPrograms {
     /// The builds in nodes that have these versions.
     pub(super) fn builds(self, kubernetes: Option<&str>, etcd: Option<&str>) -> Builds {
         Builds {
-            kubeadm: build(self.kubeadm && kubernetes.is_some(), kubernetes),
-            etcd: build(self.etcd, etcd),
+            kubeadm: identify_build(self.kubeadm && kubernetes.is_some(), kubernetes),
+            etcd: identify_build(self.etcd, etcd),
         }
     }
 }
 
-fn build(is_own: bool, version: Option<&str>) -> Build {
+fn identify_build(is_own_build: bool, version: Option<&str>) -> Build {
+    if is_own_build {
+        return Build::Own;
+    }
     match version {
-        _ if is_own => Build::Own,
         Some(version) => Build::Release(version.to_owned()),
         None => Build::Unknown,
     }

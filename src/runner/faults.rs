@@ -1,139 +1,156 @@
 //! Runs a step with its faults: they are armed before it and healed after it, even if it fails, is stopped or times out.
 
-use super::facts::StepEnd;
-use crate::event::{Event, FaultMoment, Judgement, Outcome};
+use tokio::sync::mpsc::UnboundedReceiver;
+
+use super::facts::StepResult;
+use crate::event::{Entry, Event, FaultMoment, Judgement, Outcome};
 use crate::fault::{Armed, Cause, Fault, Faults};
 use crate::plan::{Step, Task};
-use crate::step::{Join, StepError, World};
+use crate::step::{StepError, World};
 use crate::sys::stop::Stop;
 
-/// Arms a task's faults; `None` if it has no faults, and kubeadm's calls are not watched.
-///
-/// # Errors
-/// [`StepError::Arm`], or [`StepError::NoCluster`].
-pub(super) async fn arm(
-    task: &Task,
-    world: &World,
-    stop: &Stop,
-) -> Result<Option<Armed>, StepError> {
-    let watch = matches!(
-        &task.step,
-        Step::Join(Join {
-            watch_calls: true,
-            ..
-        })
-    );
-    if task.faults.is_empty() && !watch {
-        return Ok(None);
-    }
-    Ok(Some(
-        world
-            .faults
-            .arm(
-                task.index,
-                &task.faults,
-                watch,
-                &world.cluster()?,
-                &world.events,
-                &stop.hard,
-            )
-            .await?,
-    ))
+/// How a step ended, and the verdicts on the faults that ended with it.
+pub(super) struct StepWithFaults {
+    pub(super) step: StepResult,
+    pub(super) fault_verdicts: Vec<Judgement>,
 }
 
-/// Injects a fault that lasts until it is healed. One that is triggered by a time is injected when this returns.
-///
-/// # Errors
-/// [`StepError::Arm`], [`StepError::NoCluster`], and [`StepError::Failed`] where it could not be injected by then.
-pub(super) async fn stand(
+impl From<StepResult> for StepWithFaults {
+    fn from(step: StepResult) -> Self {
+        Self {
+            step,
+            fault_verdicts: Vec::new(),
+        }
+    }
+}
+
+/// Arms a task's faults; `None` if it has no faults, and kubeadm's calls are not watched.
+pub(super) async fn arm_faults(
     task: &Task,
-    fault: &Fault,
-    world: &World,
+    context: &World,
     stop: &Stop,
-) -> Result<(), StepError> {
-    let mut events = world.events.subscribe();
-    let only = std::slice::from_ref(fault);
-    let armed = world
+) -> Result<Option<Armed>, StepError> {
+    let watches_calls = matches!(&task.step, Step::Join(join) if join.watch_calls);
+    if task.faults.is_empty() && !watches_calls {
+        return Ok(None);
+    }
+
+    let cluster = context.cluster()?;
+    let armed = context
         .faults
         .arm(
             task.index,
-            only,
-            false,
-            &world.cluster()?,
-            &world.events,
+            &task.faults,
+            watches_calls,
+            &cluster,
+            &context.events,
             &stop.hard,
         )
         .await?;
-    world.faults.keep(armed, &fault.id, &task.name).await;
-    let injected = async {
-        while let Some(event) = events.recv().await {
-            if let Event::Fault { id, moment, .. } = event.event
-                && id == fault.id
-                && !matches!(moment, FaultMoment::Armed)
-            {
-                return if let FaultMoment::Failed { why } = moment {
-                    Some(why)
-                } else {
-                    None
-                };
+    Ok(Some(armed))
+}
+
+/// Runs the step while its faults are active, and heals them. A fault that breaks stops the step, and makes it fail.
+pub(super) async fn run_with_faults(
+    armed: Option<Armed>,
+    faults: &Faults,
+    stop: &Stop,
+    run_step: impl AsyncFnOnce(&Stop) -> StepResult,
+) -> StepWithFaults {
+    let Some(armed) = armed else {
+        return run_step(stop).await.into();
+    };
+
+    let step_stop = stop.part();
+    let step = {
+        let running_step = run_step(&step_stop);
+        tokio::pin!(running_step);
+        tokio::select! {
+            biased;
+            step = &mut running_step => step,
+            reason = armed.broken() => {
+                step_stop.soft.cancel();
+                running_step.await;
+                Outcome::Failed { reason }.into()
             }
         }
-        None
     };
-    if matches!(fault.on.cause, None | Some(Cause::After(_))) {
-        let failed = tokio::select! {
-            failed = injected => failed,
-            () = stop.soft.cancelled() => None,
-        };
-        if let Some(why) = failed {
-            // its verdict is this task's failure
-            world.faults.heal(&fault.id).await;
-            return Err(StepError::Failed(format!(
-                "fault {:?} could not be injected: {why}",
-                fault.id
-            )));
-        }
+
+    let fault_verdicts = armed.heal(faults).await;
+    StepWithFaults {
+        step,
+        fault_verdicts,
+    }
+}
+
+/// The step `fault`: injects a fault that lasts until it is healed. One that is triggered by a time is injected when this returns.
+pub(super) async fn inject_standing_fault(
+    task: &Task,
+    fault: &Fault,
+    context: &World,
+    stop: &Stop,
+) -> Result<(), StepError> {
+    let mut events = context.events.subscribe();
+    let cluster = context.cluster()?;
+    let faults = std::slice::from_ref(fault);
+    let armed = context
+        .faults
+        .arm(
+            task.index,
+            faults,
+            false,
+            &cluster,
+            &context.events,
+            &stop.hard,
+        )
+        .await?;
+    context.faults.keep(armed, &fault.id, &task.name).await;
+
+    let is_triggered_by_time = matches!(fault.on.cause, None | Some(Cause::After(_)));
+    if !is_triggered_by_time {
+        return Ok(());
+    }
+
+    let injection = tokio::select! {
+        injection = wait_for_injection(fault, &mut events) => injection,
+        () = stop.soft.cancelled() => None,
+    };
+    if let Some(FaultMoment::Failed { why: reason }) = injection {
+        // its verdict is this task's failure
+        context.faults.heal(&fault.id).await;
+        return Err(StepError::Failed(format!(
+            "fault {:?} could not be injected: {reason}",
+            fault.id
+        )));
     }
     Ok(())
 }
 
-/// Heals the fault that a task with `heal` names, and returns its verdict. If there is no such fault, the step counts as skipped.
-pub(super) async fn heal_named(task: &Task, world: &World, step: &mut StepEnd) -> Vec<Judgement> {
-    let Step::Heal(id) = &task.step else {
-        return Vec::new();
-    };
-    let healed = world.faults.heal(id).await;
-    if healed.is_none() && step.outcome.passed() {
-        step.outcome = Outcome::Skipped {
-            reason: format!("there is no fault {id:?} to heal: its task was skipped, or failed"),
-        };
+/// The first thing that happens to a fault after it is armed; `None` if the events end before that.
+async fn wait_for_injection(
+    fault: &Fault,
+    events: &mut UnboundedReceiver<Entry>,
+) -> Option<FaultMoment> {
+    while let Some(entry) = events.recv().await {
+        if let Event::Fault { id, moment, .. } = entry.event
+            && id == fault.id
+            && !matches!(moment, FaultMoment::Armed)
+        {
+            return Some(moment);
+        }
     }
-    healed.unwrap_or_default()
+    None
 }
 
-/// Runs the step while its faults are active, and returns the verdict on each.
-pub(super) async fn under(
-    armed: Option<Armed>,
-    faults: &Faults,
-    stop: &Stop,
-    work: impl AsyncFnOnce(&Stop) -> StepEnd,
-) -> (StepEnd, Vec<Judgement>) {
-    let Some(armed) = armed else {
-        return (work(stop).await, Vec::new());
-    };
-    let part = stop.part();
-    let step = {
-        let work = work(&part);
-        tokio::pin!(work);
-        tokio::select! {
-            biased;
-            step = &mut work => step,
-            why = armed.broken() => {
-                part.soft.cancel();
-                work.await;
-                Outcome::Failed { reason: why }.into()
-            }
+/// The step `heal`: heals the fault with this ID, and adds its verdict. If there is no such fault, the step counts as skipped.
+pub(super) async fn heal_standing_fault(id: &str, context: &World, result: &mut StepWithFaults) {
+    match context.faults.heal(id).await {
+        Some(verdicts) => result.fault_verdicts.extend(verdicts),
+        None if result.step.outcome.passed() => {
+            let reason =
+                format!("there is no fault {id:?} to heal: its task was skipped, or failed");
+            result.step.outcome = Outcome::Skipped { reason };
         }
-    };
-    (step, armed.heal(faults).await)
+        None => {}
+    }
 }

@@ -5,49 +5,67 @@ use std::sync::{Arc, Mutex};
 use tokio_util::sync::CancellationToken;
 
 use super::facts::CaseFacts;
-use crate::event::{Entry, Event, INVARIANTS};
+use crate::event::{Entry, Event, INVARIANTS, Judgement};
 use crate::invariant::{Invariance, InvariantVerdict};
 use crate::plan::Plan;
 use crate::state::{Bus, State};
 use crate::sys::lock;
 use crate::sys::stop::Stop;
 
+/// The index of the task in the event with an invariant's verdict. Real tasks are counted from 1.
+pub(super) const INVARIANT_TASK_INDEX: usize = 0;
+
+pub(super) fn invariant_event(judgement: Judgement) -> Event {
+    Event::Judged {
+        index: INVARIANT_TASK_INDEX,
+        task: INVARIANTS.to_owned(),
+        judgement,
+    }
+}
+
 /// Judges while a case runs.
-pub(super) struct Watch {
+pub(super) struct InvariantMonitor {
     events: Bus,
     judge: Arc<Mutex<Judge>>,
 }
 
 struct Judge {
     /// The invariants that still hold; `None` once the case has ended.
-    all: Option<Invariance>,
+    checker: Option<Invariance>,
     /// Cancelled by a signal. A violation after that is reported, but may be caused by the signal.
     signal: CancellationToken,
-    /// Cancelled when a violation ends the case's ordinary tasks.
-    ordinary: Option<CancellationToken>,
+    /// Ends the case's ordinary tasks; `None` without `failFast`.
+    ordinary_tasks: Option<CancellationToken>,
     /// Does the workflow list known failures?
     has_known_failures: bool,
     /// The first invariant that was reported as violated before any signal.
     first_violation: Option<String>,
-    /// The first violated invariant that ended ordinary tasks.
-    ends_by: Option<String>,
+    /// The violated invariant that ended the ordinary tasks.
+    fatal_violation: Option<String>,
     /// Violations that a known failure may explain; their verdicts are published when the case ends.
     postponed: Vec<InvariantVerdict>,
 }
 
-impl Watch {
-    /// Judges from now on. With `failFast`, a violation stops the `ordinary` tasks.
-    pub(super) fn begin(plan: &Plan, events: &Bus, stop: &Stop, ordinary: &Stop) -> Self {
+impl InvariantMonitor {
+    /// Judges from now on. With `failFast`, a violation requests `ordinary_stop`.
+    pub(super) fn start(plan: &Plan, events: &Bus, stop: &Stop, ordinary_stop: &Stop) -> Self {
+        let ordinary_tasks = if plan.invariants.fail_fast {
+            Some(ordinary_stop.soft.clone())
+        } else {
+            None
+        };
         let judge = Arc::new(Mutex::new(Judge {
-            all: Some(Invariance::new(&plan.invariants, plan.setup())),
+            checker: Some(Invariance::new(&plan.invariants, plan.setup())),
             signal: stop.soft.clone(),
-            ordinary: plan.invariants.fail_fast.then(|| ordinary.soft.clone()),
+            ordinary_tasks,
             has_known_failures: !plan.known_bad.is_empty(),
             first_violation: None,
-            ends_by: None,
+            fatal_violation: None,
             postponed: Vec::new(),
         }));
-        if plan.invariants.on().next().is_some() {
+
+        let has_invariants = plan.invariants.on().next().is_some();
+        if has_invariants {
             let judge = judge.clone();
             events.watch(Box::new(move |entry, state| {
                 lock(&judge).apply(entry, state)
@@ -59,68 +77,57 @@ impl Watch {
         }
     }
 
-    /// Why only forced tasks still run.
-    pub(super) fn ends_by(&self) -> Option<String> {
-        lock(&self.judge)
-            .ends_by
-            .as_ref()
-            .map(|name| format!("{name} does not hold"))
+    /// The name of the invariant whose violation has ended the ordinary tasks.
+    pub(super) fn fatal_violation(&self) -> Option<String> {
+        lock(&self.judge).fatal_violation.clone()
     }
 
     /// Ends the judging, and adds its results to the facts of the case.
-    pub(super) fn end(self, facts: &mut CaseFacts) {
+    pub(super) fn finish(self, facts: &mut CaseFacts) {
         let mut judge = lock(&self.judge);
-        let unbroken = judge.all.take();
+        let checker = judge.checker.take();
         facts.first_violation = judge.first_violation.take();
         facts.invariants = std::mem::take(&mut judge.postponed);
         // the bus locks the judge while it is locked itself
         drop(judge);
 
-        if let Some(unbroken) = unbroken {
-            facts
-                .invariants
-                .extend(self.events.state(|state| unbroken.end(&state.cluster)));
+        if let Some(checker) = checker {
+            let verdicts = self.events.state(|state| checker.end(&state.cluster));
+            facts.invariants.extend(verdicts);
         }
     }
 }
 
 impl Judge {
+    /// The events that report new violations; `None` once the case has ended.
     fn apply(&mut self, entry: &Entry, state: &State) -> Option<Vec<Event>> {
-        let violations = self.all.as_mut()?.apply(entry, &state.cluster);
-        Some(
-            violations
-                .into_iter()
-                .filter_map(|violation| self.report(violation))
-                .collect(),
-        )
+        let violations = self.checker.as_mut()?.apply(entry, &state.cluster);
+
+        let mut events = Vec::new();
+        for violation in violations {
+            if self.has_known_failures && violation.invariant.about().known_with_join {
+                self.postponed.push(violation);
+            } else {
+                self.record_violation(&violation);
+                events.push(invariant_event(violation.judgement));
+            }
+        }
+        Some(events)
     }
 
-    /// The event that reports a violation; `None` if that has to wait for the end of the case.
-    fn report(&mut self, violation: InvariantVerdict) -> Option<Event> {
-        let about = violation.invariant.about();
-        if self.has_known_failures && about.known_with_join {
-            self.postponed.push(violation);
-            return None;
+    fn record_violation(&mut self, violation: &InvariantVerdict) {
+        let name = &violation.judgement.name;
+        if !self.signal.is_cancelled() {
+            self.first_violation.get_or_insert_with(|| name.clone());
         }
 
-        let judgement = violation.judgement;
-        if !self.signal.is_cancelled() {
-            self.first_violation
-                .get_or_insert_with(|| judgement.name.clone());
-        }
-        if let Some(ordinary) = self
-            .ordinary
-            .as_ref()
-            .filter(|ordinary| !ordinary.is_cancelled() && about.ends_tasks)
+        if let Some(ordinary_tasks) = &self.ordinary_tasks
+            && !ordinary_tasks.is_cancelled()
+            && violation.invariant.about().ends_tasks
         {
             // set before the cancellation, so that the next task can give the reason
-            self.ends_by.get_or_insert_with(|| judgement.name.clone());
-            ordinary.cancel();
+            self.fatal_violation.get_or_insert_with(|| name.clone());
+            ordinary_tasks.cancel();
         }
-        Some(Event::Judged {
-            index: 0,
-            task: INVARIANTS.to_owned(),
-            judgement,
-        })
     }
 }

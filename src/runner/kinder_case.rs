@@ -4,232 +4,295 @@
 //! SIGKILL; a second signal kills it immediately. Processes that a task leaves behind keep running, as with kinder: one may be a
 //! container engine that the task has restarted.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
+use super::decision::CaseResult;
+use super::task::{TaskResult, publish_task_end, publish_task_start, stop_for_cleanup};
 use crate::event::{Event, Outcome};
 use crate::image::executable;
 use crate::plan::{Plan, Step, Task};
-use crate::runner::{CaseResult, cleanup};
 use crate::state::Bus;
 use crate::step::Cmd;
-use crate::sys;
-use crate::sys::process::{self, End, Program};
+use crate::sys::env;
+use crate::sys::process::{self, End, Program, Ran};
 use crate::sys::redact::Redactor;
 use crate::sys::stop::Stop;
 
 /// Time between SIGTERM and SIGKILL.
-const GRACE: Duration = Duration::from_secs(10);
+const GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// Runs all tasks and reports each exactly once.
-pub async fn run_v1(plan: &Plan, events: &Bus, stop: &Stop) -> CaseResult {
-    let mut result = CaseResult::default();
-    // these keep reading the output of processes that tasks have left running
-    let mut others = JoinSet::new();
-    // why only forced tasks still run
-    let mut over = Over::default();
-    // the second signal ends cleanup; or the third, if an ordinary task was still ending at the second
-    let mut cleaning = cleanup(stop);
+pub(super) async fn run_kinder_case(plan: &Plan, events: &Bus, stop: &Stop) -> CaseResult {
     for warning in &plan.topology.warnings {
         events.warn(warning.clone());
     }
+
+    let mut case = KinderCase {
+        env: &plan.env,
+        events,
+        stop,
+        cleanup_stop: stop_for_cleanup(stop),
+        interruption: None,
+        first_failed_task: None,
+        output_readers: JoinSet::new(),
+    };
     for task in &plan.tasks {
-        over.canceled |= stop.soft.is_cancelled();
-        let reason = match task.force {
-            true if cleaning.hard.is_cancelled() => {
-                Some("skipping because task workflow was canceled by the user twice")
+        if stop.soft.is_cancelled() {
+            case.interrupt(Interruption::Canceled);
+        }
+        match case.skip_reason(task) {
+            Some(reason) => {
+                publish_task_end(task, &TaskResult::skipped(reason), Duration::ZERO, events);
             }
-            true => None,
-            false => over.reason(),
+            None => case.run_task(task).await,
+        }
+    }
+
+    CaseResult {
+        stopped: case.first_failed_task.is_none() && stop.soft.is_cancelled(),
+        failed: case.first_failed_task,
+        ..CaseResult::default()
+    }
+}
+
+/// Why only forced tasks still run. Of several, kinder reports the one that comes last here.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Interruption {
+    Canceled,
+    TimedOut,
+    Failed,
+}
+
+impl Interruption {
+    /// In kinder's words.
+    fn skip_reason(self) -> &'static str {
+        match self {
+            Self::Canceled => "skipping because task workflow was canceled by the user",
+            Self::TimedOut => "skipping because a predecessor task timed-out",
+            Self::Failed => "skipping because a predecessor task failed",
+        }
+    }
+}
+
+struct KinderCase<'a> {
+    env: &'a [(String, String)],
+    events: &'a Bus,
+    stop: &'a Stop,
+    /// Ends forced tasks: at the second signal, or at the third if an ordinary task was still ending at the second.
+    cleanup_stop: Stop,
+    interruption: Option<Interruption>,
+    first_failed_task: Option<String>,
+    /// These keep reading the output of processes that tasks have left running.
+    output_readers: JoinSet<()>,
+}
+
+impl KinderCase<'_> {
+    fn interrupt(&mut self, interruption: Interruption) {
+        self.interruption = self.interruption.max(Some(interruption));
+    }
+
+    fn skip_reason(&self, task: &Task) -> Option<&'static str> {
+        if !task.force {
+            self.interruption.map(Interruption::skip_reason)
+        } else if self.cleanup_stop.hard.is_cancelled() {
+            Some("skipping because task workflow was canceled by the user twice")
+        } else {
+            None
+        }
+    }
+
+    async fn run_task(&mut self, task: &Task) {
+        publish_task_start(task, self.events);
+        let started = Instant::now();
+        let outcome = match self.program_of(task) {
+            Ok(command) => self.run_program(task, &command).await,
+            Err(error) => Outcome::NotStarted {
+                reason: error.to_string(),
+            },
         };
-        if let Some(reason) = reason {
-            publish(
-                task,
-                &Outcome::Skipped {
-                    reason: reason.into(),
-                },
-                false,
-                Duration::ZERO,
-                events,
-            );
-            continue;
+        if !task.force && self.stop.hard.is_cancelled() {
+            self.let_cleanup_run_until_third_signal();
         }
-        events.publish(Event::TaskStarted {
-            index: task.index,
-            name: task.name.clone(),
-        });
-        let began = Instant::now();
-        let own = if task.force { &cleaning } else { stop };
-        let outcome = run_one(task, &plan.env, own, events, &mut others).await;
-        if !task.force && stop.hard.is_cancelled() {
-            cleaning = Stop {
-                soft: stop.last.child_token(),
-                hard: stop.last.clone(),
-                ..stop.clone()
-            };
+
+        let result = TaskResult {
+            fails_case: fails_case(&outcome, task.ignore_error),
+            has_known_failure: false,
+            outcome,
+        };
+        publish_task_end(task, &result, started.elapsed(), self.events);
+        if result.fails_case {
+            self.record_failure(task, &result.outcome);
         }
-        let counts = counts(&outcome, task.ignore_error);
-        publish(task, &outcome, counts, began.elapsed(), events);
-        if !counts {
-            continue;
-        }
+    }
+
+    fn let_cleanup_run_until_third_signal(&mut self) {
+        self.cleanup_stop = Stop {
+            soft: self.stop.last.child_token(),
+            hard: self.stop.last.clone(),
+            ..self.stop.clone()
+        };
+    }
+
+    fn record_failure(&mut self, task: &Task, outcome: &Outcome) {
+        let interruption = match outcome {
+            Outcome::TimedOut { .. } => Interruption::TimedOut,
+            Outcome::Stopped => Interruption::Canceled,
+            _ => Interruption::Failed,
+        };
+        self.interrupt(interruption);
+
         // the exit code reports a stop; the task has not failed
-        if outcome != Outcome::Stopped {
-            result.failed.get_or_insert_with(|| task.name.clone());
-        }
-        match outcome {
-            Outcome::TimedOut { .. } => over.timed_out = true,
-            Outcome::Stopped => over.canceled = true,
-            _ => over.failed = true,
+        if interruption != Interruption::Canceled {
+            self.first_failed_task
+                .get_or_insert_with(|| task.name.clone());
         }
     }
-    result.stopped = result.failed.is_none() && stop.soft.is_cancelled();
-    result
-}
 
-/// What has happened so far that makes ordinary tasks be skipped.
-#[derive(Debug, Default)]
-struct Over {
-    failed: bool,
-    timed_out: bool,
-    canceled: bool,
-}
-
-impl Over {
-    /// Why an ordinary task is skipped, in kinder's words and order of precedence.
-    fn reason(&self) -> Option<&'static str> {
-        let reasons = [
-            (self.failed, "skipping because a predecessor task failed"),
-            (
-                self.timed_out,
-                "skipping because a predecessor task timed-out",
-            ),
-            (
-                self.canceled,
-                "skipping because task workflow was canceled by the user",
-            ),
-        ];
-        reasons
-            .into_iter()
-            .find_map(|(is, reason)| is.then_some(reason))
-    }
-}
-
-/// `ignoreError` covers only a non-zero exit code, not a program that could not be started, a timeout or a stop.
-fn counts(outcome: &Outcome, ignore_error: bool) -> bool {
-    match outcome {
-        Outcome::Passed | Outcome::Skipped { .. } => false,
-        Outcome::Failed { .. } => !ignore_error,
-        Outcome::NotStarted { .. } | Outcome::TimedOut { .. } | Outcome::Stopped => true,
-    }
-}
-
-fn publish(task: &Task, outcome: &Outcome, counts: bool, took: Duration, events: &Bus) {
-    events.publish(Event::TaskFinished {
-        index: task.index,
-        name: task.name.clone(),
-        outcome: outcome.clone(),
-        counts,
-        took,
-    });
-}
-
-async fn run_one(
-    task: &Task,
-    env: &[(String, String)],
-    stop: &Stop,
-    events: &Bus,
-    others: &mut JoinSet<()>,
-) -> Outcome {
-    let Step::Cmd(cmd) = &task.step else {
-        return Outcome::NotStarted {
-            reason: format!("version 1 does not support the step {}", task.step.key()),
+    fn program_of(&self, task: &Task) -> Result<TaskCommand, StartError> {
+        let Step::Cmd(Cmd { program, args, dir }) = &task.step else {
+            return Err(StartError::UnsupportedStep(task.step.key().to_owned()));
         };
-    };
-    let program = match program(cmd, env) {
-        Ok(program) => program,
-        Err(reason) => return Outcome::NotStarted { reason },
-    };
-    let part = stop.part();
-    let redact = Redactor::default();
-    let mut lines = redact.lines();
-    let hear = |_, line: String, more| {
-        let line = lines.piece(&line, more);
-        events.publish(Event::Output {
-            index: task.index,
-            node: String::new(),
-            error: false,
-            line,
-        });
-    };
-    let running = process::follow(&program, GRACE, &part, hear, Some(others));
-    tokio::pin!(running);
-    let mut late = false;
-    let ran = tokio::select! {
-        biased;
-        ran = &mut running => ran,
-        () = sleep(task.timeout.0) => {
-            late = true;
-            part.soft.cancel();
-            running.await
+        let path = if program.contains('/') {
+            program.clone()
+        } else {
+            find_in_path(program)?.display().to_string()
+        };
+
+        Ok(TaskCommand {
+            name: program.clone(),
+            // both output streams go to one file, as in kinder
+            program: Program {
+                program: path,
+                args: args.clone(),
+                dir: dir.clone(),
+                env: self.env.to_vec(),
+                joined: true,
+            },
+        })
+    }
+
+    async fn run_program(&mut self, task: &Task, command: &TaskCommand) -> Outcome {
+        let events = self.events;
+        let program_stop = if task.force {
+            self.cleanup_stop.part()
+        } else {
+            self.stop.part()
+        };
+        let redactor = Redactor::default();
+        let mut redacted_lines = redactor.lines();
+
+        let publish_line = |_pipe, line: String, continues| {
+            let line = redacted_lines.piece(&line, continues);
+            events.publish(Event::Output {
+                index: task.index,
+                node: String::new(),
+                error: false,
+                line,
+            });
+        };
+        let running = process::follow(
+            &command.program,
+            GRACE_PERIOD,
+            &program_stop,
+            publish_line,
+            Some(&mut self.output_readers),
+        );
+        tokio::pin!(running);
+
+        let mut timed_out = false;
+        let result = tokio::select! {
+            biased;
+            result = &mut running => result,
+            () = sleep(task.timeout.0) => {
+                timed_out = true;
+                program_stop.soft.cancel();
+                running.await
+            }
+        };
+
+        warn_of_remaining_processes(&command.name, &result, &redactor, events);
+        if timed_out {
+            Outcome::TimedOut {
+                limit: task.timeout.0,
+            }
+        } else {
+            outcome_of_exit(result.end)
         }
-    };
-    for (what, all) in [
-        ("leaves processes running", &ran.leaked),
-        ("LEFT processes that could not be ended", &ran.left),
+    }
+}
+
+struct TaskCommand {
+    /// The program as the workflow names it.
+    name: String,
+    program: Program,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum StartError {
+    #[error("version 1 does not support the step {0}")]
+    UnsupportedStep(String),
+    #[error("there is no program {0:?} in PATH")]
+    ProgramNotFound(String),
+    #[error(
+        "there is no program \"kinder\" in PATH: joinder can take its place: `ln -s \"$(command -v joinder)\" DIR/kinder`"
+    )]
+    KinderNotFound,
+}
+
+/// Searches joinder's `PATH`, even if the workflow sets another.
+fn find_in_path(program: &str) -> Result<PathBuf, StartError> {
+    for folder in env::var("PATH").unwrap_or_default().split(':') {
+        let path = Path::new(folder).join(program);
+        if executable(&path) {
+            return Ok(path);
+        }
+    }
+
+    if program == "kinder" {
+        Err(StartError::KinderNotFound)
+    } else {
+        Err(StartError::ProgramNotFound(program.to_owned()))
+    }
+}
+
+fn warn_of_remaining_processes(program: &str, result: &Ran, redactor: &Redactor, events: &Bus) {
+    for (problem, processes) in [
+        ("leaves processes running", &result.leaked),
+        ("LEFT processes that could not be ended", &result.left),
     ] {
-        if !all.is_empty() {
+        if !processes.is_empty() {
+            let processes = processes.join(", ");
             events.warn(format!(
-                "{} {what}: {}",
-                cmd.program,
-                redact.apply(&all.join(", "))
+                "{program} {problem}: {}",
+                redactor.apply(&processes)
             ));
         }
     }
-    match ran.end {
-        _ if late => Outcome::TimedOut {
-            limit: task.timeout.0,
-        },
+}
+
+fn outcome_of_exit(exit: End) -> Outcome {
+    match exit {
         End::Exited(0) => Outcome::Passed,
         End::Exited(code) => Outcome::Failed {
             reason: format!("exit status {code}"),
         },
         End::Signalled(_) => Outcome::Failed {
-            reason: ran.end.to_string(),
+            reason: exit.to_string(),
         },
         End::NotStarted(reason) => Outcome::NotStarted { reason },
         End::Stopped => Outcome::Stopped,
     }
 }
 
-/// The program, with both output streams in one file, as in kinder. It is looked up in joinder's `PATH`, even if the file sets another.
-fn program(cmd: &Cmd, env: &[(String, String)]) -> Result<Program, String> {
-    let Cmd {
-        mut program,
-        args,
-        dir,
-    } = cmd.clone();
-    if !program.contains('/') {
-        let path = sys::env::var("PATH").unwrap_or_default();
-        let found = path
-            .split(':')
-            .map(|dir| Path::new(dir).join(&program))
-            .find(|path| executable(path));
-        let help = ": joinder can take its place: `ln -s \"$(command -v joinder)\" DIR/kinder`";
-        let help = if program == "kinder" { help } else { "" };
-        program = found
-            .ok_or_else(|| format!("there is no program {program:?} in PATH{help}"))?
-            .display()
-            .to_string();
+/// `ignoreError` covers only a non-zero exit code, not a program that could not be started, a timeout or a stop.
+fn fails_case(outcome: &Outcome, ignore_error: bool) -> bool {
+    match outcome {
+        Outcome::Passed | Outcome::Skipped { .. } => false,
+        Outcome::Failed { .. } => !ignore_error,
+        Outcome::NotStarted { .. } | Outcome::TimedOut { .. } | Outcome::Stopped => true,
     }
-    Ok(Program {
-        program,
-        args,
-        dir,
-        env: env.to_vec(),
-        joined: true,
-    })
 }

@@ -1,18 +1,43 @@
-//! Runs a plan task by task: limits, stopping, judging, and what counts as a failure.
+//! Runs workflows: loads them, schedules their cases, sets each case up, runs its tasks, and decides whether it has passed.
+//!
+//! `run.rs` runs all cases, `case.rs` one of them, and `task.rs` one task.
 
 mod case;
+mod case_setup;
 mod decision;
+mod expectations;
 mod facts;
 mod faults;
+mod folder;
+mod frontend;
+mod images;
 mod invariants;
-mod judge;
 mod kinder_case;
+mod load_workflows;
+mod options;
+mod recording;
 mod replay;
+mod run;
+mod schedule;
+mod setup_error;
+mod step_images;
 mod task;
 
-pub use case::{clean_up, run};
+pub use case::run;
 pub use decision::CaseResult;
 pub use replay::Replay;
-pub(crate) use task::cleanup;
 
-pub use kinder_case::run_v1;
+pub(crate) use case::run_and_keep_on_success;
+pub(crate) use case_setup::{CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT};
+pub(crate) use decision::{Conclusion, InconclusivePolicy};
+pub(crate) use folder::{ARTIFACTS_ROOT, LATEST_LINK, RunFolder};
+pub(crate) use frontend::{Frontend, PreflightError};
+pub(crate) use images::{describe_node_image, external_etcd_image, unpublished_needs};
+pub(crate) use load_workflows::{
+    LoadError, WorkflowFile, base_request, load_workflows, suggest_name,
+};
+pub(crate) use options::{FolderLayout, NodeOptions, RoundOptions, RunOptions};
+pub(crate) use recording::{CaseStart, Recording};
+pub(crate) use run::{Run, RunError, RunSummary};
+pub(crate) use schedule::{ScheduledCase, SeededCase, TooManyRounds, schedule_rounds};
+pub(crate) use setup_error::SetupError;

@@ -3,27 +3,31 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::decision::{CaseResult, decide};
-use super::facts::{CaseFacts, OwnPrograms, StepEnd, TaskFacts};
-use crate::event::{Entry, Event, Evidence, Judgement, Outcome, StepFailure, Verdict};
+use super::decision::{CaseResult, decide_case, find_task};
+use super::facts::{CaseFacts, OwnPrograms, StandingFault, StepResult, TaskFacts};
+use super::invariants::INVARIANT_TASK_INDEX;
+use crate::event::{CasePlan, Entry, Event, Evidence, Judgement, Outcome, StepFailure, Verdict};
 use crate::expect::{Assessment, Expectations, FailedPart, KNOWN_BAD, Seen, Window};
 use crate::invariant::Invariance;
 use crate::plan::{Plan, Request, plans_of_text};
 use crate::state::{ClusterState, State};
+use crate::sys::clock::Stamp;
+use crate::workflow::Problems;
 
 /// A recorded run, as far as its events were read.
 #[derive(Default)]
 pub struct Replay {
     state: State,
-    case: Option<Case>,
-    compares_words: bool,
+    case: Option<ReplayedCase>,
+    compares_wording: bool,
 }
 
 impl Replay {
     /// A replay for which other words for the same verdict are a difference too.
+    // RENAME: comparing_wording
     pub fn word_for_word() -> Self {
         Self {
-            compares_words: true,
+            compares_wording: true,
             ..Self::default()
         }
     }
@@ -32,101 +36,110 @@ impl Replay {
     /// difference. Verdicts on faults are taken as they were recorded: their proofs were read in the nodes.
     pub fn apply(&mut self, entry: &Entry) -> Option<String> {
         self.state.apply(entry);
-        if let Event::CaseStarted { case, .. } = &entry.event {
+
+        if let Event::CaseStarted {
+            case: name,
+            plan: recorded,
+            file,
+            etcd,
+            ..
+        } = &entry.event
+        {
             self.case = None;
-            match Case::begin(entry, self.compares_words) {
-                Ok(case) => self.case = case,
-                Err(why) => return Some(format!("case {case} cannot be judged again: {why}")),
+            match plan_again(recorded, Path::new(file)) {
+                Ok(Some(plan)) => {
+                    self.case = Some(ReplayedCase::new(
+                        name,
+                        plan,
+                        recorded,
+                        etcd,
+                        self.compares_wording,
+                    ));
+                }
+                Ok(None) => {}
+                Err(problems) => {
+                    return Some(format!("case {name} cannot be judged again: {problems}"));
+                }
             }
         }
         self.case.as_mut()?.apply(entry, &self.state.cluster)
     }
 }
 
+/// `None` if the case has no expectations: it ran without a workflow file, or with one in kinder's language.
+fn plan_again(recorded: &CasePlan, file: &Path) -> Result<Option<Plan>, Problems> {
+    if recorded.workflow.is_null() {
+        return Ok(None);
+    }
+
+    let request = Request {
+        name: Some(recorded.cluster.clone()),
+        ..Request::default()
+    };
+    let loaded = plans_of_text(file, &recorded.workflow_text(), &request, None)?;
+    Ok(loaded.plans.into_iter().next())
+}
+
 /// A case that is being judged again.
-struct Case {
+struct ReplayedCase {
     name: String,
     plan: Plan,
     /// The version of etcd at its start.
-    etcd: Option<String>,
+    initial_etcd: Option<String>,
     own_programs: OwnPrograms,
     /// Was it recorded by a version that did not tell missing evidence from evidence that is not collected?
     is_old_record: bool,
-    compares_words: bool,
+    compares_wording: bool,
     /// The tasks that have started and not ended, by index.
-    running: BTreeMap<usize, RunningTask>,
+    running_tasks: BTreeMap<usize, ReplayedTask>,
     /// Invariants that are not violated yet; `None` once the case has ended.
     invariants: Option<Invariance>,
     facts: CaseFacts,
 }
 
-/// The evidence for a task, and the verdicts that follow from it.
-#[derive(Default)]
-struct RunningTask {
-    evidence: Vec<Evidence>,
-    /// How many pieces of evidence the assessment is based on.
-    assessed: usize,
-    assessment: Option<Assessment>,
-    faults: Vec<Judgement>,
-}
-
-impl Case {
-    /// Begins to judge a recorded case. `None` if it has no expectations: it ran without a workflow file, or with one in kinder's language.
-    fn begin(entry: &Entry, compares_words: bool) -> Result<Option<Self>, String> {
-        let Event::CaseStarted {
-            case,
-            plan: recorded,
-            file,
-            etcd,
-            ..
-        } = &entry.event
-        else {
-            return Ok(None);
-        };
-        if recorded.workflow.is_null() {
-            return Ok(None);
-        }
-        let request = Request {
-            name: Some(recorded.cluster.clone()),
-            ..Request::default()
-        };
-        let loaded = plans_of_text(Path::new(file), &recorded.workflow_text(), &request, None)
-            .map_err(|problems| problems.to_string())?;
-
-        let is_own = |program: &str| {
-            recorded.own_image || recorded.replaced.iter().any(|replaced| replaced == program)
-        };
-        Ok(loaded.plans.into_iter().next().map(|plan| Self {
-            name: case.clone(),
+impl ReplayedCase {
+    fn new(
+        name: &str,
+        plan: Plan,
+        recorded: &CasePlan,
+        etcd: &str,
+        compares_wording: bool,
+    ) -> Self {
+        Self {
+            name: name.to_owned(),
             invariants: Some(Invariance::new(&plan.invariants, plan.setup())),
             plan,
-            etcd: Some(etcd.clone()).filter(|version| !version.is_empty()),
+            initial_etcd: if etcd.is_empty() {
+                None
+            } else {
+                Some(etcd.to_owned())
+            },
             own_programs: OwnPrograms {
-                kubeadm: is_own("kubeadm"),
-                etcd: is_own("etcd"),
+                kubeadm: is_own_program(recorded, "kubeadm"),
+                etcd: is_own_program(recorded, "etcd"),
             },
             is_old_record: !recorded.requires_evidence,
-            compares_words,
-            running: BTreeMap::new(),
+            compares_wording,
+            running_tasks: BTreeMap::new(),
             facts: CaseFacts::default(),
-        }))
+        }
     }
 
     fn apply(&mut self, entry: &Entry, state: &ClusterState) -> Option<String> {
         match &entry.event {
             Event::TaskStarted { index, .. } => {
-                drop(self.running.insert(*index, RunningTask::default()))
+                self.running_tasks.insert(*index, ReplayedTask::default());
             }
             Event::Evidence { index, evidence } => self.add_evidence(*index, evidence, state),
+            Event::TaskFinished { index, outcome, .. } => self.finish_task(*index, outcome),
             Event::Judged {
-                index: 0,
+                index: INVARIANT_TASK_INDEX,
                 judgement,
                 ..
             } => return self.compare_invariant(judgement, state),
             Event::Judged {
                 index, judgement, ..
             } => return self.compare_task_verdict(*index, judgement, state),
-            Event::TaskFinished { index, outcome, .. } => self.end_task(*index, outcome),
             Event::CaseFinished {
                 failed,
                 inconclusive,
@@ -144,6 +157,7 @@ impl Case {
             }
             _ => {}
         }
+
         if let Some(invariants) = &mut self.invariants {
             self.facts.invariants.extend(invariants.apply(entry, state));
         }
@@ -151,29 +165,25 @@ impl Case {
     }
 
     fn add_evidence(&mut self, index: usize, evidence: &Evidence, state: &ClusterState) {
-        self.running
-            .entry(index)
-            .or_default()
-            .evidence
-            .push(evidence.clone());
-        let has_expectations = self
-            .plan
-            .all_tasks()
-            .any(|task| task.index == index && !task.expect.is_empty());
+        let task = self.running_tasks.entry(index).or_default();
+        task.evidence.push(evidence.clone());
+
+        let has_expectations =
+            find_task(&self.plan, index).is_some_and(|task| !task.expect.is_empty());
         match evidence {
-            Evidence::Window { only: None, .. } => self.assess(index, state),
+            Evidence::Window { only: None, .. } => self.assess_task(index, state),
             // a task that expects nothing may have no window
-            Evidence::Step { .. } if !has_expectations => self.assess(index, state),
+            Evidence::Step { .. } if !has_expectations => self.assess_task(index, state),
             _ => {}
         }
     }
 
     /// Judges a task by its evidence so far.
-    fn assess(&mut self, index: usize, state: &ClusterState) {
-        let Some(task) = self.running.get_mut(&index) else {
+    fn assess_task(&mut self, index: usize, state: &ClusterState) {
+        let Some(task) = self.running_tasks.get_mut(&index) else {
             return;
         };
-        let Some(planned) = self.plan.all_tasks().find(|task| task.index == index) else {
+        let Some(planned) = find_task(&self.plan, index) else {
             return;
         };
         let Some(Evidence::Step {
@@ -182,35 +192,26 @@ impl Case {
             kubernetes,
             etcd,
             ..
-        }) = task.step()
+        }) = task.step_evidence()
         else {
             return;
         };
 
-        let window_end = task
-            .evidence
-            .iter()
-            .rev()
-            .find_map(|evidence| match evidence {
-                Evidence::Window { only: None, to } => Some(*to),
-                _ => None,
-            });
+        let etcd = etcd.as_deref().or(self.initial_etcd.as_deref());
         let assessment = planned.expect.assess(&Seen {
             state,
             topology: &self.plan.topology,
-            versions: (
-                kubernetes.as_deref(),
-                etcd.as_deref().or(self.etcd.as_deref()),
-            ),
+            versions: (kubernetes.as_deref(), etcd),
             window: Window {
                 from: *began,
-                to: window_end.unwrap_or(*ended),
+                to: task.window_end().unwrap_or(*ended),
             },
             ended: *ended,
             evidence: &task.evidence,
         });
+
         task.assessment = Some(keep_earlier_passes(task.assessment.take(), assessment));
-        task.assessed = task.evidence.len();
+        task.assessed_evidence_count = task.evidence.len();
     }
 
     fn compare_task_verdict(
@@ -225,34 +226,27 @@ impl Case {
         }
         // a record may have more evidence after the end of the window
         if self
-            .running
+            .running_tasks
             .get(&index)
-            .is_some_and(|task| task.assessed < task.evidence.len())
+            .is_some_and(ReplayedTask::has_unassessed_evidence)
         {
-            self.assess(index, state);
+            self.assess_task(index, state);
         }
 
-        let Some(task) = self.running.get_mut(&index) else {
-            self.facts.standing_faults.push((index, recorded.clone()));
+        let Some(task) = self.running_tasks.get_mut(&index) else {
+            self.facts.standing_faults.push(StandingFault {
+                task_index: index,
+                judgement: recorded.clone(),
+            });
             return None;
         };
         if !Expectations::KEYS.contains(&recorded.key()) {
-            task.faults.push(recorded.clone());
+            task.fault_verdicts.push(recorded.clone());
             return None;
         }
-        let namesakes = task
-            .assessment
-            .iter()
-            .flat_map(|assessment| &assessment.judgements)
-            .filter(|again| again.name == recorded.name);
-        // `calls` gives several verdicts with one name
-        match namesakes.min_by_key(|again| {
-            (
-                again.wanted != recorded.wanted,
-                again.verdict != recorded.verdict,
-            )
-        }) {
-            Some(again) => difference(recorded, again, self.compares_words),
+
+        match task.counterpart_of(recorded) {
+            Some(replayed) => describe_difference(recorded, replayed, self.compares_wording),
             None => Some(format!(
                 "{} has a recorded verdict, but no new one",
                 recorded.name
@@ -260,24 +254,26 @@ impl Case {
         }
     }
 
-    fn end_task(&mut self, index: usize, outcome: &Outcome) {
-        let Some(task) = self.running.remove(&index) else {
+    fn finish_task(&mut self, index: usize, outcome: &Outcome) {
+        let Some(task) = self.running_tasks.remove(&index) else {
             return;
         };
-        let mut step = StepEnd::from(outcome.clone());
-        let mut builds = self.own_programs.builds(None, self.etcd.as_deref());
-        if let Some(Evidence::Step {
-            failed_joins,
-            failures,
-            kubernetes,
-            etcd,
-            ..
-        }) = task.step().filter(|_| *outcome != Outcome::Stopped)
+        let initial_etcd = self.initial_etcd.as_deref();
+        let mut step = StepResult::from(outcome.clone());
+        let mut builds = self.own_programs.builds(None, initial_etcd);
+
+        if *outcome != Outcome::Stopped
+            && let Some(Evidence::Step {
+                failed_joins,
+                failures,
+                kubernetes,
+                etcd,
+                ..
+            }) = task.step_evidence()
         {
-            builds = self.own_programs.builds(
-                kubernetes.as_deref(),
-                etcd.as_deref().or(self.etcd.as_deref()),
-            );
+            builds = self
+                .own_programs
+                .builds(kubernetes.as_deref(), etcd.as_deref().or(initial_etcd));
             step.failed_joins = *failed_joins;
             if !failures.is_empty() {
                 step.failures.clone_from(failures);
@@ -285,155 +281,210 @@ impl Case {
                 split_failed_joins(&mut step, assessment);
             }
         }
+
         self.facts.tasks.push(TaskFacts {
             index,
             step,
             builds,
             assessment: task.assessment,
-            faults: task.faults,
+            fault_verdicts: task.fault_verdicts,
         });
     }
 
     fn compare_invariant(&mut self, recorded: &Judgement, state: &ClusterState) -> Option<String> {
-        let is_it = |again: &Judgement| again.name == recorded.name;
         // the first one that was not violated: the case has ended
-        if !self
-            .facts
-            .invariants
-            .iter()
-            .any(|again| is_it(&again.judgement))
-        {
-            self.end_invariants(state);
+        if self.invariant_judgement(&recorded.name).is_none() {
+            self.finish_invariants(state);
         }
 
-        let again = self
-            .facts
-            .invariants
-            .iter()
-            .map(|again| &again.judgement)
-            .find(|again| is_it(again))?;
-        let recorded = if self.is_old_record {
-            recorded.clone().of_old_record()
-        } else {
-            recorded.clone()
-        };
+        let replayed = self.invariant_judgement(&recorded.name)?;
+        let recorded = self.adapt_to_record(recorded.clone());
         // whether a violation is known shows in the result of the case
-        difference(&recorded, again, self.compares_words)
-            .filter(|_| (recorded.verdict, again.verdict) != (Verdict::Known, Verdict::Fail))
+        if recorded.verdict == Verdict::Known && replayed.verdict == Verdict::Fail {
+            return None;
+        }
+        describe_difference(&recorded, replayed, self.compares_wording)
     }
 
-    fn end_invariants(&mut self, state: &ClusterState) {
-        for mut verdict in self
+    fn invariant_judgement(&self, name: &str) -> Option<&Judgement> {
+        self.facts
             .invariants
-            .take()
-            .into_iter()
-            .flat_map(|unbroken| unbroken.end(state))
-        {
-            if self.is_old_record {
-                verdict.judgement = verdict.judgement.of_old_record();
-            }
+            .iter()
+            .map(|verdict| &verdict.judgement)
+            .find(|judgement| judgement.name == name)
+    }
+
+    fn adapt_to_record(&self, judgement: Judgement) -> Judgement {
+        if self.is_old_record {
+            judgement.of_old_record()
+        } else {
+            judgement
+        }
+    }
+
+    fn finish_invariants(&mut self, state: &ClusterState) {
+        let Some(invariants) = self.invariants.take() else {
+            return;
+        };
+        for mut verdict in invariants.end(state) {
+            verdict.judgement = self.adapt_to_record(verdict.judgement);
             self.facts.invariants.push(verdict);
         }
     }
 
     /// Decides the case again. One that a signal has stopped has no result.
     fn compare_result(&mut self, recorded: &CaseResult, state: &ClusterState) -> Option<String> {
-        let was_stopped = |task: &TaskFacts| task.step.outcome == Outcome::Stopped;
-        if recorded.stopped || recorded.failed.is_none() && self.facts.tasks.iter().any(was_stopped)
-        {
+        let has_stopped_task = self
+            .facts
+            .tasks
+            .iter()
+            .any(|task| task.step.outcome == Outcome::Stopped);
+        if recorded.stopped || (recorded.failed.is_none() && has_stopped_task) {
             return None;
         }
 
-        self.end_invariants(state);
-        let again = decide(&self.plan, &self.facts).result;
-        let cause = again
-            .failed
-            .as_ref()
-            .map(|failed| format!(", because of {failed:?}"))
-            .unwrap_or_default();
-        let [before, now] = [recorded, &again].map(describe);
-        (before != now).then(|| format!("case {} was {before}, and is now {now}{cause}", self.name))
+        self.finish_invariants(state);
+        let replayed = decide_case(&self.plan, &self.facts).result;
+        let before = describe_result(recorded);
+        let now = describe_result(&replayed);
+        if before == now {
+            return None;
+        }
+
+        let cause = match &replayed.failed {
+            Some(failure) => format!(", because of {failure:?}"),
+            None => String::new(),
+        };
+        Some(format!(
+            "case {} was {before}, and is now {now}{cause}",
+            self.name
+        ))
     }
 }
 
-impl RunningTask {
-    fn step(&self) -> Option<&Evidence> {
+fn is_own_program(recorded: &CasePlan, program: &str) -> bool {
+    recorded.own_image || recorded.replaced.iter().any(|replaced| replaced == program)
+}
+
+/// The evidence for a task, and the verdicts that follow from it.
+#[derive(Default)]
+struct ReplayedTask {
+    evidence: Vec<Evidence>,
+    /// How many pieces of evidence the assessment is based on.
+    assessed_evidence_count: usize,
+    assessment: Option<Assessment>,
+    fault_verdicts: Vec<Judgement>,
+}
+
+impl ReplayedTask {
+    fn step_evidence(&self) -> Option<&Evidence> {
         self.evidence
             .iter()
             .find(|evidence| matches!(evidence, Evidence::Step { .. }))
+    }
+
+    /// The end of the latest window that applies to all expectations.
+    fn window_end(&self) -> Option<Stamp> {
+        self.evidence
+            .iter()
+            .rev()
+            .find_map(|evidence| match evidence {
+                Evidence::Window { only: None, to } => Some(*to),
+                _ => None,
+            })
+    }
+
+    fn has_unassessed_evidence(&self) -> bool {
+        self.assessed_evidence_count < self.evidence.len()
+    }
+
+    /// The new judgement that corresponds to a recorded one. `calls` gives several with one name, so the most similar is taken.
+    fn counterpart_of(&self, recorded: &Judgement) -> Option<&Judgement> {
+        let judgements = &self.assessment.as_ref()?.judgements;
+        judgements
+            .iter()
+            .filter(|replayed| replayed.name == recorded.name)
+            .min_by_key(|replayed| {
+                (
+                    replayed.wanted != recorded.wanted,
+                    replayed.verdict != recorded.verdict,
+                )
+            })
     }
 }
 
 /// A record may have more evidence after the end of the window. An expectation that had passed by then stays passed, except
 /// `staleReads`, which counts the reads made for it.
-fn keep_earlier_passes(earlier: Option<Assessment>, mut assessment: Assessment) -> Assessment {
-    let earlier = earlier.into_iter().flat_map(|earlier| earlier.judgements);
-    for passed in earlier
-        .filter(|judgement| judgement.verdict == Verdict::Pass && judgement.name != "staleReads")
-    {
-        if let Some(later) = assessment
+fn keep_earlier_passes(earlier: Option<Assessment>, mut latest: Assessment) -> Assessment {
+    for judgement in earlier.unwrap_or_default().judgements {
+        if judgement.verdict != Verdict::Pass || judgement.name == "staleReads" {
+            continue;
+        }
+        let counterpart = latest
             .judgements
             .iter_mut()
-            .find(|later| later.name == passed.name && later.wanted == passed.wanted)
-        {
-            *later = passed;
+            .find(|later| later.name == judgement.name && later.wanted == judgement.wanted);
+        if let Some(counterpart) = counterpart {
+            *counterpart = judgement;
         }
     }
 
-    let still_fails = |key| {
-        assessment
-            .judgements
-            .iter()
-            .any(|judgement| judgement.key() == key && judgement.verdict == Verdict::Fail)
-    };
-    assessment
-        .failures
-        .retain(|failure| matches!(failure.part, FailedPart::Expectation(key) if still_fails(key)));
-    assessment
+    latest.failures.retain(|failure| match failure.part {
+        FailedPart::Expectation(key) => has_failed(&latest.judgements, key),
+        _ => false,
+    });
+    latest
+}
+
+fn has_failed(judgements: &[Judgement], key: &str) -> bool {
+    judgements
+        .iter()
+        .any(|judgement| judgement.key() == key && judgement.verdict == Verdict::Fail)
 }
 
 /// Events of joinder 0.2.0 and older have one error for all failed joins of a step: each of their nodes gets it.
-fn split_failed_joins(step: &mut StepEnd, assessment: &Assessment) {
-    if let Some(reason) = step
-        .outcome
-        .reason()
-        .filter(|_| step.failed_joins == Some(assessment.residues.len()))
-    {
-        step.failures = assessment
-            .residues
-            .keys()
-            .map(|node| StepFailure {
-                node: Some(node.clone()),
-                reason: reason.clone(),
-            })
-            .collect();
+fn split_failed_joins(step: &mut StepResult, assessment: &Assessment) {
+    if step.failed_joins != Some(assessment.residues.len()) {
+        return;
     }
+    let Some(reason) = step.outcome.reason() else {
+        return;
+    };
+
+    let failed_nodes = assessment.residues.keys();
+    step.failures = failed_nodes
+        .map(|node| StepFailure {
+            node: Some(node.clone()),
+            reason: reason.clone(),
+        })
+        .collect();
 }
 
-fn describe(result: &CaseResult) -> &'static str {
-    match result {
-        CaseResult {
-            failed: Some(_), ..
-        } => "failed",
-        CaseResult {
-            inconclusive: true, ..
-        } => "inconclusive",
-        _ => "passed",
+fn describe_result(result: &CaseResult) -> &'static str {
+    if result.failed.is_some() {
+        "failed"
+    } else if result.inconclusive {
+        "inconclusive"
+    } else {
+        "passed"
     }
 }
 
 /// How the new verdict differs from the recorded one.
-fn difference(recorded: &Judgement, again: &Judgement, compares_words: bool) -> Option<String> {
-    let Judgement {
-        name, verdict, saw, ..
-    } = recorded;
+fn describe_difference(
+    recorded: &Judgement,
+    replayed: &Judgement,
+    compares_wording: bool,
+) -> Option<String> {
     // old records give the reasons for "not applicable" in terms of missing evidence
-    let is_reworded = again.saw != *saw && *verdict != Verdict::NotApplicable;
-    let differs = again.verdict != *verdict || compares_words && is_reworded;
-    differs.then(|| {
-        format!(
-            "{name} was {verdict:?} ({saw}), and is now {:?} ({})",
-            again.verdict, again.saw
-        )
-    })
+    let is_reworded = replayed.saw != recorded.saw && recorded.verdict != Verdict::NotApplicable;
+    let differs = replayed.verdict != recorded.verdict || (compares_wording && is_reworded);
+    if !differs {
+        return None;
+    }
+
+    Some(format!(
+        "{} was {:?} ({}), and is now {:?} ({})",
+        recorded.name, recorded.verdict, recorded.saw, replayed.verdict, replayed.saw
+    ))
 }

@@ -8,20 +8,25 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::decision::{TaskFailure, decide_task};
-use super::facts::{CaseFacts, OwnPrograms, StepEnd, TaskFacts};
-use super::faults;
-use super::judge::{judge, prepare};
-use crate::event::{Event, Evidence, Judgement, Outcome};
-use crate::expect::{Assessment, KnownBad, advice};
+use super::expectations::{FinishedStep, collect_evidence_before_step, judge_expectations};
+use super::facts::{CaseFacts, OwnPrograms, StepResult, TaskFacts};
+use super::faults::{
+    StepWithFaults, arm_faults, heal_standing_fault, inject_standing_fault, run_with_faults,
+};
+use crate::event::{Event, Evidence, Outcome};
+use crate::expect::{Assessment, Builds, KnownBad, advice};
+use crate::fault::Armed;
 use crate::plan::{Group, Step, Task};
+use crate::state::Bus;
 use crate::step::{self, StepError, TaskContext, World};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
+use crate::sys::time_range::TimeRange;
 use crate::sys::wait::extended;
 
 /// How long a step may take to end after its timeout or a stop, before it is abandoned. A process on this machine gets 10 s
 /// to end by itself.
-const LAST_WORDS: Duration = Duration::from_secs(15);
+const STEP_GRACE_PERIOD: Duration = Duration::from_secs(15);
 
 /// What the tasks of a case share.
 pub(super) struct RunningCase<'a> {
@@ -30,114 +35,132 @@ pub(super) struct RunningCase<'a> {
     pub(super) facts: RefCell<CaseFacts>,
 }
 
-/// The result of a task.
 #[derive(Debug)]
-pub(super) struct Ended {
+pub(super) struct TaskResult {
     pub(super) outcome: Outcome,
-    /// Does it make the run fail?
-    pub(super) counts: bool,
+    pub(super) fails_case: bool,
     /// Did it, or a task of its group, fail in a way that is known?
-    pub(super) known: bool,
+    pub(super) has_known_failure: bool,
 }
 
-/// Runs a task and reports its result.
-pub(super) async fn run(
-    task: &Task,
-    world: &mut World,
-    stop: &Stop,
-    case: &RunningCase<'_>,
-) -> Ended {
-    let stop = own_stop(task, stop);
-    let started = StartedTask::begin(task, world, &stop, case).await;
-
-    // faults need nodes: `init` creates them if no earlier task did
-    let armed = async {
-        if matches!(task.step, Step::Init(_)) && !task.faults.is_empty() {
-            step::create(world, &stop).await?;
+impl TaskResult {
+    pub(super) fn skipped(reason: &str) -> Self {
+        Self {
+            outcome: Outcome::Skipped {
+                reason: reason.to_owned(),
+            },
+            fails_case: false,
+            has_known_failure: false,
         }
-        faults::arm(task, world, &stop).await
-    };
-    let armed = match armed.await {
-        Ok(armed) => armed,
-        Err(e) => return started.end(world, not_armed(e, &stop), Vec::new()).await,
-    };
-
-    let mut known_in_group = false;
-    let all_faults = world.faults.clone();
-    let work = async |part: &Stop| {
-        limited(task, part, async |part| match &task.step {
-            Step::Group(group) => {
-                let ended = run_group(group, world, part, case).await;
-                known_in_group = ended.iter().any(|ended| ended.known);
-                group_result(group, &ended)
-            }
-            Step::Fault(fault) => faults::stand(task, fault, world, part).await,
-            step => step.run_alone(world, &context(task, part)).await,
-        })
-        .await
-    };
-    let (mut step, mut of_faults) = faults::under(armed, &all_faults, &stop, work).await;
-    of_faults.extend(faults::heal_named(task, world, &mut step).await);
-
-    let ended = started.end(world, step, of_faults).await;
-    Ended {
-        known: ended.known || known_in_group,
-        ..ended
     }
 }
 
-/// The same for a task of a group, whose step cannot change `world`.
-async fn run_in_group(task: &Task, world: &World, stop: &Stop, case: &RunningCase<'_>) -> Ended {
-    let stop = own_stop(task, stop);
-    let started = StartedTask::begin(task, world, &stop, case).await;
-    let armed = match faults::arm(task, world, &stop).await {
+/// Runs a task that is not part of a group, and reports its result.
+pub(super) async fn run_task(
+    task: &Task,
+    context: &mut World,
+    stop: &Stop,
+    case: &RunningCase<'_>,
+) -> TaskResult {
+    let stop = stop_for_task(task, stop);
+    let started = StartedTask::start(task, context, &stop, case).await;
+    let armed = match create_nodes_and_arm_faults(task, context, &stop).await {
         Ok(armed) => armed,
-        Err(e) => return started.end(world, not_armed(e, &stop), Vec::new()).await,
+        Err(error) => return started.finish_unarmed(context, error).await,
     };
 
-    let work = async |part: &Stop| {
-        limited(task, part, async |part| {
-            task.step.run(world, &context(task, part)).await
-        })
-        .await
+    let mut group_has_known_failure = false;
+    let faults = context.faults.clone();
+    let run_step = async |stop: &Stop| match &task.step {
+        Step::Group(group) => {
+            let results = run_group(group, context, stop, case).await;
+            group_has_known_failure = results.iter().any(|result| result.has_known_failure);
+            check_group_results(group, &results)
+        }
+        Step::Fault(fault) => inject_standing_fault(task, fault, context, stop).await,
+        step => step.run_alone(context, &task_context(task, stop)).await,
     };
-    let (step, of_faults) = faults::under(armed, &world.faults, &stop, work).await;
-    started.end(world, step, of_faults).await
+    let mut step = run_with_faults(armed, &faults, &stop, async |stop| {
+        run_with_timeout(task, stop, run_step).await
+    })
+    .await;
+    if let Step::Heal(fault_id) = &task.step {
+        heal_standing_fault(fault_id, context, &mut step).await;
+    }
+
+    let mut result = started.finish(context, step).await;
+    result.has_known_failure |= group_has_known_failure;
+    result
+}
+
+/// Faults need nodes: `init` creates them if no earlier task did.
+async fn create_nodes_and_arm_faults(
+    task: &Task,
+    context: &mut World,
+    stop: &Stop,
+) -> Result<Option<Armed>, StepError> {
+    if matches!(task.step, Step::Init(_)) && !task.faults.is_empty() {
+        step::create(context, stop).await?;
+    }
+    arm_faults(task, context, stop).await
+}
+
+/// Like [`run_task`], but the step cannot change the context, which it shares with the other tasks of its group.
+async fn run_task_in_group(
+    task: &Task,
+    context: &World,
+    stop: &Stop,
+    case: &RunningCase<'_>,
+) -> TaskResult {
+    let stop = stop_for_task(task, stop);
+    let started = StartedTask::start(task, context, &stop, case).await;
+    let armed = match arm_faults(task, context, &stop).await {
+        Ok(armed) => armed,
+        Err(error) => return started.finish_unarmed(context, error).await,
+    };
+
+    let run_step = async |stop: &Stop| task.step.run(context, &task_context(task, stop)).await;
+    let step = run_with_faults(armed, &context.faults, &stop, async |stop| {
+        run_with_timeout(task, stop, run_step).await
+    })
+    .await;
+    started.finish(context, step).await
 }
 
 /// Runs the tasks of a group at the same time. All are awaited; the first failure that counts stops the others.
 async fn run_group(
     group: &Group,
-    world: &World,
+    context: &World,
     stop: &Stop,
     case: &RunningCase<'_>,
-) -> Vec<Ended> {
-    let part = stop.part();
-    let all = group.tasks.iter().map(async |task| {
-        if let Some(reason) = unmet(task, world) {
-            return skip(task, world, &reason);
+) -> Vec<TaskResult> {
+    let group_stop = stop.part();
+    let running_tasks = group.tasks.iter().map(async |task| {
+        if let Some(reason) = unmet_condition(task, context) {
+            return skip_task(task, context, &reason);
         }
-        let ended = run_in_group(task, world, &part, case).await;
-        if ended.counts && !group.keep_going {
-            part.soft.cancel();
+
+        let result = run_task_in_group(task, context, &group_stop, case).await;
+        if result.fails_case && !group.keep_going {
+            group_stop.soft.cancel();
         }
-        ended
+        result
     });
-    join_all(all).await
+    join_all(running_tasks).await
 }
 
 /// The step of a group fails if the failure of one of its tasks counts.
-fn group_result(group: &Group, ended: &[Ended]) -> Result<(), StepError> {
-    let failed: Vec<&str> = group
-        .tasks
-        .iter()
-        .zip(ended)
-        .filter(|(_, ended)| ended.counts)
-        .map(|(task, _)| task.name.as_str())
-        .collect();
+fn check_group_results(group: &Group, results: &[TaskResult]) -> Result<(), StepError> {
+    let mut failed = Vec::new();
+    for (task, result) in group.tasks.iter().zip(results) {
+        if result.fails_case {
+            failed.push(task.name.as_str());
+        }
+    }
     if failed.is_empty() {
         return Ok(());
     }
+
     Err(StepError::Failed(format!(
         "{} of {} tasks failed: {}",
         failed.len(),
@@ -147,42 +170,53 @@ fn group_result(group: &Group, ended: &[Ended]) -> Result<(), StepError> {
 }
 
 /// Reports a task, and those of its group, as skipped.
-pub(super) fn skip(task: &Task, world: &World, reason: &str) -> Ended {
-    for inner in task.tasks() {
-        skip(inner, world, reason);
+pub(super) fn skip_task(task: &Task, context: &World, reason: &str) -> TaskResult {
+    for inner_task in task.tasks() {
+        skip_task(inner_task, context, reason);
     }
-    let outcome = Outcome::Skipped {
-        reason: reason.to_owned(),
-    };
-    finished(task, world, &outcome, false, Duration::ZERO);
-    Ended {
-        outcome,
-        counts: false,
-        known: false,
-    }
+
+    let result = TaskResult::skipped(reason);
+    publish_task_end(task, &result, Duration::ZERO, &context.events);
+    result
 }
 
-/// Why a task is skipped with these versions.
-pub(super) fn unmet(task: &Task, world: &World) -> Option<String> {
-    task.when
-        .as_ref()?
-        .unmet(world.kubernetes(), world.images.etcd.as_deref())
+/// Why a task's `when` excludes the versions of the cluster.
+pub(super) fn unmet_condition(task: &Task, context: &World) -> Option<String> {
+    let condition = task.when.as_ref()?;
+    condition.unmet(context.kubernetes(), context.images.etcd.as_deref())
 }
 
 /// Cleanup goes on after a soft stop.
-pub(crate) fn cleanup(stop: &Stop) -> Stop {
+pub(super) fn stop_for_cleanup(stop: &Stop) -> Stop {
     Stop {
         soft: stop.hard.child_token(),
         ..stop.clone()
     }
 }
 
-fn own_stop(task: &Task, stop: &Stop) -> Stop {
+fn stop_for_task(task: &Task, stop: &Stop) -> Stop {
     if task.force {
-        cleanup(stop)
+        stop_for_cleanup(stop)
     } else {
         stop.clone()
     }
+}
+
+pub(super) fn publish_task_start(task: &Task, events: &Bus) {
+    events.publish(Event::TaskStarted {
+        index: task.index,
+        name: task.name.clone(),
+    });
+}
+
+pub(super) fn publish_task_end(task: &Task, result: &TaskResult, took: Duration, events: &Bus) {
+    events.publish(Event::TaskFinished {
+        index: task.index,
+        name: task.name.clone(),
+        outcome: result.outcome.clone(),
+        counts: result.fails_case,
+        took,
+    });
 }
 
 /// A task whose step is about to run.
@@ -190,214 +224,206 @@ struct StartedTask<'a> {
     task: &'a Task,
     stop: &'a Stop,
     case: &'a RunningCase<'a>,
-    began: Stamp,
+    start_time: Stamp,
     /// The same moment by the clock that tests can pause.
-    clock: Instant,
-    /// The evidence that was collected before the step.
-    prepared: Vec<Evidence>,
+    start_instant: Instant,
+    evidence_before_step: Vec<Evidence>,
 }
 
 impl<'a> StartedTask<'a> {
-    async fn begin(
+    async fn start(
         task: &'a Task,
-        world: &World,
+        context: &World,
         stop: &'a Stop,
         case: &'a RunningCase<'a>,
     ) -> Self {
-        world.events.publish(Event::TaskStarted {
-            index: task.index,
-            name: task.name.clone(),
-        });
-        let prepared = prepare(task, world).await;
+        publish_task_start(task, &context.events);
+        let evidence_before_step = collect_evidence_before_step(task, context).await;
+
         Self {
             task,
             stop,
             case,
-            began: Stamp::now(),
-            clock: Instant::now(),
-            prepared,
+            start_time: Stamp::now(),
+            start_instant: Instant::now(),
+            evidence_before_step,
         }
     }
 
+    /// Finishes a task whose step has not run, because its faults could not be armed.
+    async fn finish_unarmed(self, context: &World, error: StepError) -> TaskResult {
+        let step = if self.stop.soft.is_cancelled() {
+            StepResult::from(Outcome::Stopped)
+        } else {
+            failed_step(&error)
+        };
+        self.finish(context, step.into()).await
+    }
+
     /// Judges the task and reports its result.
-    async fn end(self, world: &World, step: StepEnd, of_faults: Vec<Judgement>) -> Ended {
+    async fn finish(self, context: &World, ended: StepWithFaults) -> TaskResult {
         let task = self.task;
-        let step_took = self.clock.elapsed();
-        let assessment = self.assess(world, &step).await;
-        if let (Some(assessment), Step::Join(_) | Step::Scale(_)) = (&assessment, &task.step) {
-            advice(&assessment.residues).for_each(|text| world.events.note(text));
+        let step_duration = self.start_instant.elapsed();
+
+        let assessment = self.assess(context, &ended.step).await;
+        if let Some(assessment) = &assessment
+            && matches!(task.step, Step::Join(_) | Step::Scale(_))
+        {
+            for text in advice(&assessment.residues) {
+                context.events.note(text);
+            }
         }
 
-        let builds = own_programs(world).builds(world.kubernetes(), world.images.etcd.as_deref());
         let facts = TaskFacts {
             index: task.index,
-            step,
-            builds,
+            step: ended.step,
+            builds: running_builds(context),
             assessment,
-            faults: of_faults,
+            fault_verdicts: ended.fault_verdicts,
         };
-        let decision = decide_task(task, &facts, self.case.known_bad);
+        let result = self.decide_and_record(facts, &context.events);
+
+        // the time to meet the expectations counts only after a step that passed
+        let took = if result.outcome.passed() {
+            self.start_instant.elapsed()
+        } else {
+            step_duration
+        };
+        self.compare_data(context).await;
+        publish_task_end(task, &result, took, &context.events);
+        result
+    }
+
+    /// Publishes the end of the step, and judges the expectations; `None` if the task is stopped.
+    async fn assess(&self, context: &World, step: &StepResult) -> Option<Assessment> {
+        if self.stop.soft.is_cancelled() {
+            return None;
+        }
+
+        let time = TimeRange::new(self.start_time, Stamp::now());
+        let evidence = Evidence::Step {
+            outcome: step.outcome.clone(),
+            failed_joins: step.failed_joins,
+            failures: step.failures.clone(),
+            kubernetes: context.kubernetes().map(str::to_owned),
+            etcd: context.images.etcd.clone(),
+            began: time.start,
+            ended: time.end,
+        };
+        context.events.publish(Event::Evidence {
+            index: self.task.index,
+            evidence,
+        });
+
+        let finished = FinishedStep {
+            time,
+            failed_unexpectedly: !step.outcome.passed() && !self.task.may_fail(step.failed_joins),
+            evidence_before: self.evidence_before_step.clone(),
+        };
+        judge_expectations(self.task, context, finished, self.stop).await
+    }
+
+    /// Decides the task, publishes its verdicts, and adds its facts to those of the case.
+    fn decide_and_record(&self, facts: TaskFacts, events: &Bus) -> TaskResult {
+        let decision = decide_task(self.task, &facts, self.case.known_bad);
         for judgement in facts.judgements().chain(&decision.known_bugs) {
-            world.events.publish(Event::Judged {
-                index: task.index,
-                task: task.name.clone(),
+            events.publish(Event::Judged {
+                index: self.task.index,
+                task: self.task.name.clone(),
                 judgement: judgement.clone(),
             });
         }
         self.case.facts.borrow_mut().tasks.push(facts);
 
-        // the time to meet the expectations counts only after a step that passed
-        let took = if decision.outcome.passed() {
-            self.clock.elapsed()
-        } else {
-            step_took
-        };
-        self.compare_data(world).await;
-        let counts = decision.failure == TaskFailure::Counts;
-        finished(task, world, &decision.outcome, counts, took);
-        Ended {
+        TaskResult {
             outcome: decision.outcome,
-            counts,
-            known: matches!(decision.failure, TaskFailure::Known { .. }),
+            fails_case: decision.failure == TaskFailure::Counts,
+            has_known_failure: matches!(decision.failure, TaskFailure::Known { .. }),
         }
-    }
-
-    /// Publishes the end of the step, and judges the expectations; `None` if the task is stopped.
-    async fn assess(&self, world: &World, step: &StepEnd) -> Option<Assessment> {
-        if self.stop.soft.is_cancelled() {
-            return None;
-        }
-
-        let ended = Stamp::now();
-        let evidence = Evidence::Step {
-            outcome: step.outcome.clone(),
-            failed_joins: step.failed_joins,
-            failures: step.failures.clone(),
-            kubernetes: world.kubernetes().map(str::to_owned),
-            etcd: world.images.etcd.clone(),
-            began: self.began,
-            ended,
-        };
-        world.events.publish(Event::Evidence {
-            index: self.task.index,
-            evidence,
-        });
-
-        let has_failed = !step.outcome.passed() && !self.task.may_fail(step.failed_joins);
-        judge(
-            self.task,
-            world,
-            self.prepared.clone(),
-            (self.began, ended),
-            has_failed,
-            self.stop,
-        )
-        .await
     }
 
     /// Each task may change the data. Not after `fault`: members that it has just cut off would delay the next task.
-    async fn compare_data(&self, world: &World) {
+    async fn compare_data(&self, context: &World) {
         if matches!(self.task.step, Step::Delete(_) | Step::Fault(_))
             || self.stop.soft.is_cancelled()
         {
             return;
         }
-        if let Some(observer) = &world.observer {
+        if let Some(observer) = &context.observer {
             observer.compare_data().await;
         }
     }
 }
 
-fn own_programs(world: &World) -> OwnPrograms {
-    let own_image = world.images.is_own;
-    OwnPrograms {
-        kubeadm: own_image || world.overrides.kubeadm.is_some(),
-        etcd: own_image || world.overrides.etcd.is_some(),
-    }
-}
-
-fn finished(task: &Task, world: &World, outcome: &Outcome, counts: bool, took: Duration) {
-    world.events.publish(Event::TaskFinished {
-        index: task.index,
-        name: task.name.clone(),
-        outcome: outcome.clone(),
-        counts,
-        took,
-    });
+fn running_builds(context: &World) -> Builds {
+    let is_own_image = context.images.is_own;
+    let own_programs = OwnPrograms {
+        kubeadm: is_own_image || context.overrides.kubeadm.is_some(),
+        etcd: is_own_image || context.overrides.etcd.is_some(),
+    };
+    own_programs.builds(context.kubernetes(), context.images.etcd.as_deref())
 }
 
 /// Runs the step with the task's timeout. When that has passed, the step is asked to stop, and gets time to end its processes in the nodes.
-async fn limited(
+async fn run_with_timeout(
     task: &Task,
     stop: &Stop,
-    work: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
-) -> StepEnd {
-    let part = stop.part();
-    let late = CancellationToken::new();
-    let deletes = matches!(task.step, Step::Delete(_));
-    let limit = async {
+    run_step: impl AsyncFnOnce(&Stop) -> Result<(), StepError>,
+) -> StepResult {
+    let step_stop = stop.part();
+    let timed_out = CancellationToken::new();
+    // `delete` stops by itself, and reports what is left
+    let obeys_stop = !matches!(task.step, Step::Delete(_));
+
+    let end_of_grace_period = async {
         tokio::select! {
-            () = stop.soft.cancelled(), if !deletes => {}
+            () = stop.soft.cancelled(), if obeys_stop => {}
             () = sleep(extended(task.timeout.0)) => {
-                late.cancel();
-                part.soft.cancel();
+                timed_out.cancel();
+                step_stop.soft.cancel();
             }
         }
-        sleep(LAST_WORDS).await;
+        sleep(STEP_GRACE_PERIOD).await;
     };
-    let ended = tokio::select! {
+    let result = tokio::select! {
         biased;
-        ended = work(&part) => Some(ended),
-        () = limit => None,
-        // `delete` stops by itself, and reports what is left
-        () = stop.hard.cancelled(), if !deletes => None,
+        result = run_step(&step_stop) => Some(result),
+        () = end_of_grace_period => None,
+        () = stop.hard.cancelled(), if obeys_stop => None,
     };
-    if late.is_cancelled() {
-        return Outcome::TimedOut {
-            limit: extended(task.timeout.0),
-        }
-        .into();
+
+    if timed_out.is_cancelled() {
+        let limit = extended(task.timeout.0);
+        return Outcome::TimedOut { limit }.into();
     }
-    match ended {
+    let was_stopped = stop.soft.is_cancelled() && !task.force;
+    match result {
         // one of its tasks has failed before the stop
-        Some(failed @ Err(_)) if matches!(task.step, Step::Group(_)) => step_end(failed),
-        Some(ended) if !stop.soft.is_cancelled() || task.force => step_end(ended),
+        Some(Err(error)) if matches!(task.step, Step::Group(_)) => failed_step(&error),
+        Some(Err(error)) if !was_stopped => failed_step(&error),
+        Some(Ok(())) if !was_stopped => Outcome::Passed.into(),
         _ => Outcome::Stopped.into(),
     }
 }
 
-/// The end of a step whose faults could not be armed.
-fn not_armed(error: StepError, stop: &Stop) -> StepEnd {
-    if stop.soft.is_cancelled() {
-        Outcome::Stopped.into()
-    } else {
-        step_end(Err(error))
-    }
-}
-
-fn step_end(result: Result<(), StepError>) -> StepEnd {
-    let Err(error) = result else {
-        return Outcome::Passed.into();
-    };
+fn failed_step(error: &StepError) -> StepResult {
     let reason = error.to_string();
-    let outcome = if let StepError::NotStarted { .. } = error {
-        Outcome::NotStarted { reason }
-    } else {
-        Outcome::Failed { reason }
+    let outcome = match error {
+        StepError::NotStarted { .. } => Outcome::NotStarted { reason },
+        _ => Outcome::Failed { reason },
     };
-    let failed_joins = if let StepError::Joins { failures, .. } = &error {
-        Some(failures.len())
-    } else {
-        None
+    let failed_joins = match error {
+        StepError::Joins { failures, .. } => Some(failures.len()),
+        _ => None,
     };
-    StepEnd {
+    StepResult {
         outcome,
         failures: error.failures(),
         failed_joins,
     }
 }
 
-fn context<'a>(task: &Task, stop: &'a Stop) -> TaskContext<'a> {
+fn task_context<'a>(task: &Task, stop: &'a Stop) -> TaskContext<'a> {
     TaskContext {
         index: task.index,
         timeout: task.timeout.0,

@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 
+use super::facts::Facts;
 use crate::cluster;
 use crate::cluster::node::{CAPABILITIES, STATIC_INSTALL_COMMAND};
-use crate::engine::docker::Endpoint;
-use crate::engine::{Engine, label};
+use crate::engine::label;
 use crate::image::arch;
 use crate::image::lookup::local_images::{NodeImage, reference};
 
@@ -33,8 +33,10 @@ const INOTIFY_INSTANCES_BASE: u64 = 10;
 const INOTIFY_WATCHES_PER_NODE: u64 = 500;
 /// All processes of a node together had 880 files open.
 const FILES_PER_NODE: u64 = 2000;
-/// joinder's connections to the engine, and to each node.
-const OWN_FILES: (u64, u64) = (64, 8);
+/// joinder's connections to the engine.
+const JOINDER_FILES_BASE: u64 = 64;
+/// joinder's connections to each node.
+const JOINDER_FILES_PER_NODE: u64 = 8;
 /// A container's processes inherit the engine's limit; etcd and kube-apiserver need a file for each connection.
 const CONTAINER_FILES: u64 = 4096;
 
@@ -42,7 +44,7 @@ const CONTAINER_FILES: u64 = 4096;
 const SYSCTL_FILE: &str = "/etc/sysctl.d/99-joinder.conf";
 
 /// Capabilities by the kernel's numbers (`linux/capability.h`): the engine's default set, and joinder's additions.
-const NUMBERS: &[(&str, u8)] = &[
+const CAPABILITY_NUMBERS: &[(&str, u8)] = &[
     ("CHOWN", 0),
     ("DAC_OVERRIDE", 1),
     ("FOWNER", 3),
@@ -63,56 +65,13 @@ const NUMBERS: &[(&str, u8)] = &[
     ("SYSLOG", 34),
 ];
 
-/// Everything that was gathered; `None` means unknown.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Facts {
-    /// Number of nodes that the cluster will have.
-    pub(super) nodes: u64,
-    /// The engine.
-    pub(super) engine: Option<Engine>,
-    /// Its address, and why it was chosen.
-    pub(super) endpoint: Option<Endpoint>,
-    /// The release of the kernel that joinder runs on.
-    pub(super) own_kernel: Option<String>,
-    /// Is joinder linked dynamically?
-    pub(super) is_dynamic: bool,
-    /// Why the engine cannot be reached.
-    pub(super) trouble: String,
-    /// The capabilities of the engine's process, as the kernel's bit set.
-    pub(super) capabilities: Option<u64>,
-    /// `fs.inotify.max_user_instances`.
-    pub(super) inotify_limit: Option<u64>,
-    /// How many of them the engine's user has, at least.
-    pub(super) inotify_in_use: u64,
-    /// `fs.inotify.max_user_watches`.
-    pub(super) inotify_watches: Option<u64>,
-    /// `fs.file-max` minus the open files.
-    pub(super) files_left: Option<u64>,
-    /// joinder's own limit of open files.
-    pub(super) own_files: Option<u64>,
-    /// The engine's limit of open files, which containers inherit.
-    pub(super) engine_files: Option<u64>,
-    /// Free bytes where the engine stores its data.
-    pub(super) disk: Option<u64>,
-    /// Available memory in bytes.
-    pub(super) memory: Option<u64>,
-    /// Free subnets for clusters.
-    pub(super) subnets: Option<usize>,
-    /// Proxy variables that are set: name and value.
-    pub(super) proxies: Vec<(String, String)>,
-    /// `NO_PROXY` or `no_proxy`.
-    pub(super) no_proxy: String,
-    /// Does `/dev/kmsg` exist?
-    pub(super) kmsg: Option<bool>,
-    /// The default node image, or why it is missing.
-    pub(super) image: Option<Result<NodeImage, String>>,
-}
+/// The engine may run in a virtual machine, or not at all.
+const MACHINE_NOT_VISIBLE: &str = "the engine's machine cannot be inspected from here";
+const NO_ENGINE: &str = "the engine does not answer";
 
-/// The result of a check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Verdict {
-    /// Fine.
     Ok,
     /// Runs may fail.
     Warn,
@@ -123,7 +82,7 @@ pub(super) enum Verdict {
 }
 
 impl Verdict {
-    pub(super) fn word(self) -> &'static str {
+    pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Ok => "ok",
             Self::Warn => "warn",
@@ -133,266 +92,280 @@ impl Verdict {
     }
 }
 
-/// One check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Check {
     pub(super) name: &'static str,
     pub(super) verdict: Verdict,
     /// What was found.
-    pub(super) saw: String,
+    #[serde(rename = "saw")]
+    pub(super) detail: String,
     /// How to fix it, as a command if possible.
     pub(super) fix: Option<String>,
 }
 
-/// All checks, in the order in which to fix them.
-pub(super) fn all(facts: &Facts) -> Vec<Check> {
-    let checks = [
-        ("engine", engine(facts)),
-        ("engine's machine", machine(facts)),
-        ("linking", linking(facts)),
-        ("cgroups", cgroups(facts)),
-        ("capabilities", capabilities(facts)),
-        ("/dev/kmsg", kmsg(facts)),
-        ("images", image(facts)),
-        ("memory", memory(facts)),
-        ("disk", disk(facts)),
-        ("inotify instances", inotify_instances(facts)),
-        ("inotify watches", inotify_watches(facts)),
-        ("open files", open_files(facts)),
-        ("joinder's open files", own_files(facts)),
-        ("a container's open files", container_files(facts)),
-        ("subnets", subnets(facts)),
-        ("proxy variables", proxies(facts)),
-    ];
-    checks.map(|(name, check)| Check { name, ..check }).into()
+/// A [`Check`] without its name.
+struct Diagnosis {
+    verdict: Verdict,
+    detail: String,
+    fix: Option<String>,
+}
+
+impl Diagnosis {
+    fn ok(detail: impl Into<String>) -> Self {
+        Self {
+            verdict: Verdict::Ok,
+            detail: detail.into(),
+            fix: None,
+        }
+    }
+
+    fn not_known(reason: &str) -> Self {
+        Self {
+            verdict: Verdict::NotKnown,
+            detail: reason.into(),
+            fix: None,
+        }
+    }
+
+    fn warn(detail: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self {
+            verdict: Verdict::Warn,
+            detail: detail.into(),
+            fix: Some(fix.into()),
+        }
+    }
+
+    fn fail(detail: impl Into<String>, fix: impl Into<String>) -> Self {
+        Self {
+            verdict: Verdict::Fail,
+            detail: detail.into(),
+            fix: Some(fix.into()),
+        }
+    }
+
+    /// A failure whose fix is the hint in an error's message, if that has one.
+    fn from_error(message: &str, default_fix: &str) -> Self {
+        match message.split_once("\nhint: ") {
+            Some((detail, hint)) => Self::fail(detail, hint),
+            None => Self::fail(message, default_fix),
+        }
+    }
+
+    fn named(self, name: &'static str) -> Check {
+        Check {
+            name,
+            verdict: self.verdict,
+            detail: self.detail,
+            fix: self.fix,
+        }
+    }
+}
+
+/// In the order in which to fix them.
+pub(super) fn run_all_checks(facts: &Facts) -> Vec<Check> {
+    vec![
+        check_engine(facts).named("engine"),
+        check_machine(facts).named("engine's machine"),
+        check_linking(facts).named("linking"),
+        check_cgroups(facts).named("cgroups"),
+        check_capabilities(facts).named("capabilities"),
+        check_kmsg(facts).named("/dev/kmsg"),
+        check_image(facts).named("images"),
+        check_memory(facts).named("memory"),
+        check_disk(facts).named("disk"),
+        check_inotify_instances(facts).named("inotify instances"),
+        check_inotify_watches(facts).named("inotify watches"),
+        check_system_files(facts).named("open files"),
+        check_joinder_files(facts).named("joinder's open files"),
+        check_container_files(facts).named("a container's open files"),
+        check_subnets(facts).named("subnets"),
+        check_proxies(facts).named("proxy variables"),
+    ]
 }
 
 /// The failed checks that no retry and no end of another program can cure. etcd alone needs less than Kubernetes.
-pub(super) fn blocking(facts: &Facts, has_kubernetes: bool) -> Vec<Check> {
-    let mut checks = vec![("engine's machine", machine(facts))];
+pub(super) fn blocking_failures(facts: &Facts, has_kubernetes: bool) -> Vec<Check> {
+    let mut checks = vec![check_machine(facts).named("engine's machine")];
     if has_kubernetes {
+        let without_other_programs = Facts {
+            inotify_in_use: 0,
+            ..facts.clone()
+        };
         checks.extend([
-            ("cgroups", cgroups(facts)),
-            ("capabilities", capabilities(facts)),
-            ("/dev/kmsg", kmsg(facts)),
-            (
-                "inotify instances",
-                inotify_instances(&Facts {
-                    inotify_in_use: 0,
-                    ..facts.clone()
-                }),
-            ),
+            check_cgroups(facts).named("cgroups"),
+            check_capabilities(facts).named("capabilities"),
+            check_kmsg(facts).named("/dev/kmsg"),
+            check_inotify_instances(&without_other_programs).named("inotify instances"),
         ]);
     }
 
+    checks.retain(|check| check.verdict == Verdict::Fail);
     checks
-        .into_iter()
-        .filter(|(_, check)| check.verdict == Verdict::Fail)
-        .map(|(name, check)| Check { name, ..check })
-        .collect()
 }
 
-/// The result of a check, which gets its name from [`all`].
-fn check(verdict: Verdict, saw: impl Into<String>) -> Check {
-    Check {
-        name: "",
-        verdict,
-        saw: saw.into(),
-        fix: None,
-    }
-}
-
-impl Check {
-    fn fix(mut self, fix: impl Into<String>) -> Self {
-        if matches!(self.verdict, Verdict::Warn | Verdict::Fail) {
-            self.fix = Some(fix.into());
-        }
-        self
-    }
-}
-
-fn not_known(why: &str) -> Check {
-    check(Verdict::NotKnown, why)
-}
-
-/// The engine may run in a virtual machine, or not at all.
-const ELSEWHERE: &str = "the engine's machine cannot be inspected from here";
-
-/// Fails below `need`, warns below 1.5 times `need`.
-fn amount(has: Option<u64>, need: u64, show: impl Fn(u64) -> String) -> Check {
-    let Some(has) = has else {
-        return not_known(ELSEWHERE);
+/// The check of inotify instances, as a warning before nodes are made.
+pub(super) fn inotify_warning(facts: &Facts) -> Option<String> {
+    let Diagnosis {
+        verdict: Verdict::Fail,
+        detail,
+        fix: Some(fix),
+    } = check_inotify_instances(facts)
+    else {
+        return None;
     };
-    let verdict = if has < need {
-        Verdict::Fail
-    } else if has < need + need / 2 {
-        Verdict::Warn
-    } else {
-        Verdict::Ok
-    };
-    check(verdict, format!("{}, needed {}", show(has), show(need)))
+    Some(format!(
+        "too few inotify instances for this cluster ({detail}): kubelets may keep restarting. To raise the limit: {fix}"
+    ))
 }
 
-fn bytes(n: u64) -> String {
-    if n < GIB {
-        format!("{} MiB", n / MIB)
-    } else {
-        format!("{}.{} GiB", n / GIB, n % GIB * 10 / GIB)
-    }
-}
-
-/// A practically unlimited value is not printed with its nineteen digits.
-fn count(n: u64) -> String {
-    if n > u64::from(u32::MAX) {
-        "unlimited".into()
-    } else {
-        n.to_string()
-    }
-}
-
-fn engine(facts: &Facts) -> Check {
+fn check_engine(facts: &Facts) -> Diagnosis {
     let Some(engine) = &facts.engine else {
-        let usual = (
-            facts.trouble.as_str(),
-            "start the engine, or name its socket in DOCKER_HOST",
-        );
-        let (said, hint) = facts.trouble.split_once("\nhint: ").unwrap_or(usual);
-        return check(Verdict::Fail, said).fix(hint);
+        let error = facts.engine_error.as_deref().unwrap_or_default();
+        return Diagnosis::from_error(error, "start the engine, or name its socket in DOCKER_HOST");
     };
 
-    let address = facts
-        .endpoint
-        .as_ref()
-        .map(|endpoint| format!(" at {endpoint}"))
-        .unwrap_or_default();
-    let description = format!("{}{address}", engine.describe());
+    let description = match &facts.endpoint {
+        Some(endpoint) => format!("{} at {endpoint}", engine.describe()),
+        None => engine.describe(),
+    };
     if engine.host.rootless {
-        return check(
-            Verdict::Warn,
+        return Diagnosis::warn(
             format!("{description}, rootless: not tested with joinder"),
-        )
-        .fix("use an engine that runs as root: DOCKER_HOST=unix:///var/run/docker.sock");
+            "use an engine that runs as root: DOCKER_HOST=unix:///var/run/docker.sock",
+        );
     }
-    check(Verdict::Ok, description)
+    Diagnosis::ok(description)
 }
 
 /// Nodes run joinder itself, and share its clock.
-fn machine(facts: &Facts) -> Check {
+fn check_machine(facts: &Facts) -> Diagnosis {
     let Some(engine) = &facts.engine else {
-        return not_known("the engine does not answer");
+        return Diagnosis::not_known(NO_ENGINE);
     };
-    let (kernel, own_arch) = (&engine.host.kernel, arch());
-    let Some(own_kernel) = facts.own_kernel.as_ref().filter(|_| !kernel.is_empty()) else {
-        return not_known("its kernel is not known");
+    let kernel = &engine.host.kernel;
+    let local_kernel = match &facts.local_kernel {
+        Some(local_kernel) if !kernel.is_empty() => local_kernel,
+        _ => return Diagnosis::not_known("its kernel is not known"),
     };
 
-    if kernel != own_kernel {
-        let launcher = concat!(
+    if kernel != local_kernel {
+        let launcher_docs = concat!(
             env!("CARGO_PKG_REPOSITORY"),
             "/blob/main/docs/install.md#as-a-container"
         );
-        return check(
-            Verdict::Fail,
-            format!("another machine or a virtual one, with another clock: its kernel is {kernel}, not {own_kernel}"),
-        )
-        .fix(format!("run joinder on that machine, or use `joinder-in-docker` in its place: {launcher}"));
-    }
-    if !engine.arch.is_empty() && engine.arch != own_arch {
-        return check(
-            Verdict::Fail,
+        return Diagnosis::fail(
             format!(
-                "its processor is {}, but this joinder is for {own_arch}",
-                engine.arch
+                "another machine or a virtual one, with another clock: its kernel is {kernel}, not {local_kernel}"
             ),
-        )
-        .fix(format!("install joinder for {}", engine.arch));
-    }
-    check(Verdict::Ok, format!("this one: Linux {kernel}, {own_arch}"))
-}
-
-fn linking(facts: &Facts) -> Check {
-    if !facts.is_dynamic {
-        return check(Verdict::Ok, "static");
-    }
-    check(Verdict::Warn, "dynamic: joinder cannot start in images with an older glibc than this machine's, or with none")
-        .fix(STATIC_INSTALL_COMMAND)
-}
-
-fn cgroups(facts: &Facts) -> Check {
-    let Some(engine) = &facts.engine else {
-        return not_known("the engine does not answer");
-    };
-    let saw = format!(
-        "v{}, driver {}",
-        engine.cgroup_version, engine.host.cgroup_driver
-    );
-    match (engine.cgroup_version.as_str(), engine.host.cgroup_driver.as_str()) {
-        (_, "none") => check(Verdict::Fail, saw)
-            .fix("let the engine manage control groups: run it as root, or delegate them to its user (systemd: Delegate=yes)"),
-        ("1" | "2", _) => check(Verdict::Ok, saw),
-        _ => not_known("the engine does not say"),
-    }
-}
-
-fn capabilities(facts: &Facts) -> Check {
-    let Some(has) = facts.capabilities else {
-        return not_known("the engine's process cannot be inspected from here");
-    };
-    let lacks: Vec<&str> = NUMBERS
-        .iter()
-        .filter(|(_, bit)| has >> bit & 1 == 0)
-        .map(|(name, _)| *name)
-        .collect();
-    if lacks.is_empty() {
-        return check(
-            Verdict::Ok,
             format!(
-                "the engine can grant the default set and {}",
-                CAPABILITIES.join(", ")
+                "run joinder on that machine, or use `joinder-in-docker` in its place: {launcher_docs}"
             ),
         );
     }
-    check(Verdict::Fail, format!("the engine itself lacks {}", lacks.join(", "))).fix(
+
+    let local_arch = arch();
+    if !engine.arch.is_empty() && engine.arch != local_arch {
+        return Diagnosis::fail(
+            format!(
+                "its processor is {}, but this joinder is for {local_arch}",
+                engine.arch
+            ),
+            format!("install joinder for {}", engine.arch),
+        );
+    }
+    Diagnosis::ok(format!("this one: Linux {kernel}, {local_arch}"))
+}
+
+fn check_linking(facts: &Facts) -> Diagnosis {
+    if !facts.is_dynamic {
+        return Diagnosis::ok("static");
+    }
+    Diagnosis::warn(
+        "dynamic: joinder cannot start in images with an older glibc than this machine's, or with none",
+        STATIC_INSTALL_COMMAND,
+    )
+}
+
+fn check_cgroups(facts: &Facts) -> Diagnosis {
+    let Some(engine) = &facts.engine else {
+        return Diagnosis::not_known(NO_ENGINE);
+    };
+    let version = engine.cgroup_version.as_str();
+    let driver = engine.host.cgroup_driver.as_str();
+
+    let detail = format!("v{version}, driver {driver}");
+    if driver == "none" {
+        Diagnosis::fail(
+            detail,
+            "let the engine manage control groups: run it as root, or delegate them to its user (systemd: Delegate=yes)",
+        )
+    } else if matches!(version, "1" | "2") {
+        Diagnosis::ok(detail)
+    } else {
+        Diagnosis::not_known("the engine does not say")
+    }
+}
+
+fn check_capabilities(facts: &Facts) -> Diagnosis {
+    let Some(capability_bits) = facts.capabilities else {
+        return Diagnosis::not_known("the engine's process cannot be inspected from here");
+    };
+
+    let mut missing = Vec::new();
+    for (name, number) in CAPABILITY_NUMBERS {
+        if capability_bits & (1 << number) == 0 {
+            missing.push(*name);
+        }
+    }
+    if missing.is_empty() {
+        return Diagnosis::ok(format!(
+            "the engine can grant the default set and {}",
+            CAPABILITIES.join(", ")
+        ));
+    }
+    Diagnosis::fail(
+        format!("the engine itself lacks {}", missing.join(", ")),
         "start the engine with them; if it runs in a container, start that with `--cap-add` for each one (see docs/reference/platforms.md)",
     )
 }
 
-fn kmsg(facts: &Facts) -> Check {
-    match facts.kmsg {
-        None => not_known(ELSEWHERE),
-        Some(true) => check(Verdict::Ok, "there"),
-        Some(false) => check(Verdict::Fail, "missing; the kubelet exits without it")
-            .fix("sudo mknod -m 600 /dev/kmsg c 1 11"),
+fn check_kmsg(facts: &Facts) -> Diagnosis {
+    match facts.has_kmsg {
+        None => Diagnosis::not_known(MACHINE_NOT_VISIBLE),
+        Some(true) => Diagnosis::ok("there"),
+        Some(false) => Diagnosis::fail(
+            "missing; the kubelet exits without it",
+            "sudo mknod -m 600 /dev/kmsg c 1 11",
+        ),
     }
 }
 
-fn image(facts: &Facts) -> Check {
+fn check_image(facts: &Facts) -> Diagnosis {
     match &facts.image {
-        None => not_known("the engine does not answer"),
+        None => Diagnosis::not_known(NO_ENGINE),
         Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image))) => {
-            check(Verdict::Ok, reference(image))
+            Diagnosis::ok(reference(image))
         }
-        Some(Ok(NodeImage::Published(image))) => check(
-            Verdict::Warn,
+        Some(Ok(NodeImage::Published(image))) => Diagnosis::warn(
             format!("not built yet; the engine will pull {image}"),
-        )
-        .fix("without access to a registry: joinder build node-image"),
-        Some(Err(why)) => {
-            let (why, fix) = why
-                .split_once("\nhint: ")
-                .unwrap_or((why, "joinder build node-image"));
-            check(Verdict::Fail, why).fix(fix)
-        }
+            "without access to a registry: joinder build node-image",
+        ),
+        Some(Err(error)) => Diagnosis::from_error(error, "joinder build node-image"),
     }
 }
 
-fn memory(facts: &Facts) -> Check {
-    amount(facts.memory, MEMORY_PER_NODE * facts.nodes, bytes)
-        .fix("stop other programs, or use fewer nodes")
+fn check_memory(facts: &Facts) -> Diagnosis {
+    let needed = MEMORY_PER_NODE * facts.nodes;
+    check_amount(
+        facts.available_memory,
+        needed,
+        format_bytes,
+        "stop other programs, or use fewer nodes",
+    )
 }
 
-fn disk(facts: &Facts) -> Check {
-    let need = match &facts.image {
+fn check_disk(facts: &Facts) -> Diagnosis {
+    let needed = match &facts.image {
         Some(Ok(NodeImage::Published(_))) => DISK_PER_NODE_OF_KIND * facts.nodes + DISK_FOR_PULL,
         Some(Ok(NodeImage::Here(image) | NodeImage::Tagged(image)))
             if !image.labels.contains_key(label::IMAGE) =>
@@ -401,58 +374,142 @@ fn disk(facts: &Facts) -> Check {
         }
         _ => DISK_PER_NODE * facts.nodes,
     };
-    amount(facts.disk, need, bytes).fix("joinder gc; docker system prune (see `docker system df` first), or move the engine's data-root")
+    let fix = "joinder gc; docker system prune (see `docker system df` first), or move the engine's data-root";
+    check_amount(facts.free_disk, needed, format_bytes, fix)
 }
 
-fn inotify_instances(facts: &Facts) -> Check {
-    let is_v2 = facts
-        .engine
-        .as_ref()
-        .is_some_and(|engine| engine.cgroup_version == "2");
-    let each = if is_v2 {
-        INOTIFY_INSTANCES_PER_NODE_V2
-    } else {
-        INOTIFY_INSTANCES_PER_NODE
+fn check_inotify_instances(facts: &Facts) -> Diagnosis {
+    let per_node = match &facts.engine {
+        Some(engine) if engine.cgroup_version == "2" => INOTIFY_INSTANCES_PER_NODE_V2,
+        _ => INOTIFY_INSTANCES_PER_NODE,
     };
-    let need = INOTIFY_INSTANCES_BASE + each * facts.nodes;
-    let left = facts
+    let needed = INOTIFY_INSTANCES_BASE + per_node * facts.nodes;
+    let available = facts
         .inotify_limit
         .map(|limit| limit.saturating_sub(facts.inotify_in_use));
 
-    amount(left, need, count).fix(sysctl_command(
-        "fs.inotify.max_user_instances",
-        (4 * need).max(8192),
-    ))
+    let fix = sysctl_command("fs.inotify.max_user_instances", (4 * needed).max(8192));
+    check_amount(available, needed, format_count, &fix)
 }
 
-/// The same check as a warning before nodes are made.
-pub(super) fn inotify_warning(facts: &Facts) -> Option<String> {
-    let Check {
-        verdict: Verdict::Fail,
-        saw,
-        fix: Some(fix),
-        ..
-    } = inotify_instances(facts)
-    else {
-        return None;
+fn check_inotify_watches(facts: &Facts) -> Diagnosis {
+    let needed = INOTIFY_WATCHES_PER_NODE * facts.nodes;
+    let fix = sysctl_command("fs.inotify.max_user_watches", needed.max(524_288));
+    check_amount(facts.inotify_watches, needed, format_count, &fix)
+}
+
+fn check_system_files(facts: &Facts) -> Diagnosis {
+    let needed = FILES_PER_NODE * facts.nodes;
+    let fix = sysctl_command("fs.file-max", (10 * needed).max(1_000_000));
+    check_amount(facts.files_left, needed, format_count, &fix)
+}
+
+fn check_joinder_files(facts: &Facts) -> Diagnosis {
+    if facts.joinder_file_limit.is_none() {
+        return Diagnosis::not_known("/proc/self/limits does not say");
+    }
+
+    let needed = JOINDER_FILES_BASE + JOINDER_FILES_PER_NODE * facts.nodes;
+    let fix = format!("ulimit -n {}", (4 * needed).max(1024));
+    check_amount(facts.joinder_file_limit, needed, format_count, &fix)
+}
+
+fn check_container_files(facts: &Facts) -> Diagnosis {
+    let fix = "raise the engine's limit: LimitNOFILE=1048576 in its systemd unit, or `ulimit -n 1048576` before dockerd";
+    check_amount(facts.engine_file_limit, CONTAINER_FILES, format_count, fix)
+}
+
+fn check_subnets(facts: &Facts) -> Diagnosis {
+    let Some(free) = facts.free_subnets else {
+        return Diagnosis::not_known(NO_ENGINE);
     };
-    Some(format!(
-        "too few inotify instances for this cluster ({saw}): kubelets may keep restarting. To raise the limit: {fix}"
-    ))
+
+    let detail = format!("{free} of 256 in {} are free", cluster::RANGE);
+    match free {
+        0 => Diagnosis::fail(
+            detail,
+            "joinder gc; docker network prune; or set another `subnet` for the cluster",
+        ),
+        1..=8 => Diagnosis::warn(detail, "joinder gc; docker network prune"),
+        _ => Diagnosis::ok(detail),
+    }
 }
 
-fn inotify_watches(facts: &Facts) -> Check {
-    let need = INOTIFY_WATCHES_PER_NODE * facts.nodes;
-    amount(facts.inotify_watches, need, count).fix(sysctl_command(
-        "fs.inotify.max_user_watches",
-        need.max(524_288),
-    ))
+fn check_proxies(facts: &Facts) -> Diagnosis {
+    if facts.proxy_variables.is_empty() {
+        return Diagnosis::ok("no proxy set");
+    }
+    let variables = facts.proxy_variables.join(", ");
+    if facts.no_proxy.split(',').any(covers_cluster_subnets) {
+        return Diagnosis::ok(format!(
+            "{variables} set; NO_PROXY contains the clusters' subnets"
+        ));
+    }
+
+    let mut no_proxy = vec!["localhost", "127.0.0.1", cluster::RANGE];
+    if !facts.no_proxy.is_empty() {
+        no_proxy.insert(0, &facts.no_proxy);
+    }
+    Diagnosis::warn(
+        format!(
+            "{variables} set, but NO_PROXY lacks the clusters' subnets: kubectl with an internal kubeconfig, and commands in workflows, would use the proxy"
+        ),
+        format!("export NO_PROXY={}", no_proxy.join(",")),
+    )
 }
 
-fn open_files(facts: &Facts) -> Check {
-    let need = FILES_PER_NODE * facts.nodes;
-    amount(facts.files_left, need, count)
-        .fix(sysctl_command("fs.file-max", (10 * need).max(1_000_000)))
+fn covers_cluster_subnets(no_proxy_entry: &str) -> bool {
+    if no_proxy_entry.trim() == "*" {
+        return true;
+    }
+    match (cluster::span(no_proxy_entry), cluster::span(cluster::RANGE)) {
+        (Some((entry_start, entry_end)), Some((clusters_start, clusters_end))) => {
+            entry_start <= clusters_start && clusters_end <= entry_end
+        }
+        _ => false,
+    }
+}
+
+/// Fails below `needed`, and warns below 1.5 times that.
+fn check_amount(
+    available: Option<u64>,
+    needed: u64,
+    format_amount: fn(u64) -> String,
+    fix: &str,
+) -> Diagnosis {
+    let Some(available) = available else {
+        return Diagnosis::not_known(MACHINE_NOT_VISIBLE);
+    };
+
+    let detail = format!(
+        "{}, needed {}",
+        format_amount(available),
+        format_amount(needed)
+    );
+    if available < needed {
+        Diagnosis::fail(detail, fix)
+    } else if available < needed + needed / 2 {
+        Diagnosis::warn(detail, fix)
+    } else {
+        Diagnosis::ok(detail)
+    }
+}
+
+fn format_bytes(bytes: u64) -> String {
+    if bytes < GIB {
+        return format!("{} MiB", bytes / MIB);
+    }
+    let tenths = bytes % GIB * 10 / GIB;
+    format!("{}.{tenths} GiB", bytes / GIB)
+}
+
+/// A practically unlimited value is not printed with its nineteen digits.
+fn format_count(count: u64) -> String {
+    if count > u64::from(u32::MAX) {
+        "unlimited".into()
+    } else {
+        count.to_string()
+    }
 }
 
 /// Changes a setting of the kernel now and at each boot. `sysctl -w` prints a line in the file's format.
@@ -460,128 +517,76 @@ fn sysctl_command(setting: &str, value: u64) -> String {
     format!("sudo sysctl -w {setting}={value} | sudo tee -a {SYSCTL_FILE}")
 }
 
-fn own_files(facts: &Facts) -> Check {
-    let (base, each) = OWN_FILES;
-    let need = base + each * facts.nodes;
-    let Some(has) = facts.own_files else {
-        return not_known("/proc/self/limits does not say");
-    };
-    amount(Some(has), need, count).fix(format!("ulimit -n {}", (4 * need).max(1024)))
-}
-
-fn container_files(facts: &Facts) -> Check {
-    amount(facts.engine_files, CONTAINER_FILES, count)
-        .fix("raise the engine's limit: LimitNOFILE=1048576 in its systemd unit, or `ulimit -n 1048576` before dockerd")
-}
-
-fn subnets(facts: &Facts) -> Check {
-    let saw = |free: usize| format!("{free} of 256 in {} are free", cluster::RANGE);
-    match facts.subnets {
-        None => not_known("the engine does not answer"),
-        Some(0) => check(Verdict::Fail, saw(0))
-            .fix("joinder gc; docker network prune; or set another `subnet` for the cluster"),
-        Some(few @ 1..=8) => check(Verdict::Warn, saw(few)).fix("joinder gc; docker network prune"),
-        Some(free) => check(Verdict::Ok, saw(free)),
-    }
-}
-
-fn proxies(facts: &Facts) -> Check {
-    if facts.proxies.is_empty() {
-        return check(Verdict::Ok, "no proxy set");
-    }
-    let set: Vec<&str> = facts
-        .proxies
-        .iter()
-        .map(|(name, _)| name.as_str())
-        .collect();
-    let set = set.join(", ");
-    let range = cluster::span(cluster::RANGE);
-    let covers = |entry: &str| {
-        entry.trim() == "*"
-            || (cluster::span(entry).zip(range))
-                .is_some_and(|(own, all)| own.0 <= all.0 && all.1 <= own.1)
-    };
-    if facts.no_proxy.split(',').any(covers) {
-        return check(
-            Verdict::Ok,
-            format!("{set} set; NO_PROXY contains the clusters' subnets"),
-        );
-    }
-    let saw = format!(
-        "{set} set, but NO_PROXY lacks the clusters' subnets: kubectl with an internal kubeconfig, and commands in workflows, would use the proxy"
-    );
-    let before = if facts.no_proxy.is_empty() {
-        String::new()
-    } else {
-        format!("{},", facts.no_proxy)
-    };
-    check(Verdict::Warn, saw).fix(format!(
-        "export NO_PROXY={before}localhost,127.0.0.1,{}",
-        cluster::RANGE
-    ))
-}
-
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
-    use crate::engine::Image;
     use crate::engine::api::Host;
+    use crate::engine::{Engine, Image};
 
     /// A machine that passes all checks.
-    fn well() -> Facts {
+    fn healthy() -> Facts {
         let host = Host {
             kernel: "6.1".into(),
             store: "/var/lib/docker".into(),
             cgroup_driver: "cgroupfs".into(),
             ..Host::default()
         };
+        let engine = Engine {
+            name: "Docker 20.10".into(),
+            api: "1.41".into(),
+            cgroup_version: "1".into(),
+            arch: arch().into(),
+            host,
+        };
+        let image = Image {
+            id: "sha256:0".into(),
+            tags: vec!["joinder/node:v1.36.3-etcd3.6.16".into()],
+            labels: label::of([(label::IMAGE, "node")]),
+            ..Image::default()
+        };
+
         Facts {
             nodes: 3,
-            engine: Some(Engine {
-                name: "Docker 20.10".into(),
-                api: "1.41".into(),
-                cgroup_version: "1".into(),
-                arch: arch().into(),
-                host,
-            }),
-            endpoint: None,
-            own_kernel: Some("6.1".into()),
-            is_dynamic: false,
-            trouble: String::new(),
+            engine: Some(engine),
+            local_kernel: Some("6.1".into()),
             capabilities: Some(u64::MAX),
             inotify_limit: Some(8192),
-            inotify_in_use: 0,
             inotify_watches: Some(524_288),
             files_left: Some(u64::MAX),
-            own_files: Some(1024),
-            engine_files: Some(1_048_576),
-            disk: Some(100 * GIB),
-            memory: Some(16 * GIB),
-            subnets: Some(256),
-            proxies: Vec::new(),
-            no_proxy: String::new(),
-            kmsg: Some(true),
-            image: Some(Ok(NodeImage::Here(Image {
-                id: "sha256:0".into(),
-                tags: vec!["joinder/node:v1.36.3-etcd3.6.16".into()],
-                labels: label::of([(label::IMAGE, "node")]),
-                created: 0,
-                arch: String::new(),
-            }))),
+            joinder_file_limit: Some(1024),
+            engine_file_limit: Some(1_048_576),
+            free_disk: Some(100 * GIB),
+            available_memory: Some(16 * GIB),
+            free_subnets: Some(256),
+            has_kmsg: Some(true),
+            image: Some(Ok(NodeImage::Here(image))),
+            ..Facts::default()
         }
     }
 
-    fn engine_with(change: impl FnOnce(&mut Engine)) -> Facts {
-        let mut facts = well();
-        if let Some(engine) = &mut facts.engine {
-            change(engine);
-        }
+    fn facts_with(change: impl FnOnce(&mut Facts)) -> Facts {
+        let mut facts = healthy();
+        change(&mut facts);
         facts
     }
 
+    fn engine_with(change: impl FnOnce(&mut Engine)) -> Facts {
+        facts_with(|facts| change(facts.engine.as_mut().expect("an engine")))
+    }
+
     fn blocking_names(facts: &Facts, has_kubernetes: bool) -> Vec<&'static str> {
-        blocking(facts, has_kubernetes)
+        blocking_failures(facts, has_kubernetes)
             .iter()
+            .map(|check| check.name)
+            .collect()
+    }
+
+    fn names_with_verdict(facts: &Facts, verdict: Verdict) -> Vec<&'static str> {
+        run_all_checks(facts)
+            .iter()
+            .filter(|check| check.verdict == verdict)
             .map(|check| check.name)
             .collect()
     }
@@ -591,337 +596,266 @@ mod tests {
         let v1 = Facts {
             inotify_limit: Some(128),
             inotify_in_use: 10,
-            ..well()
+            ..healthy()
         };
-        assert_eq!(
-            (inotify_warning(&v1), blocking(&v1, true)),
-            (None, Vec::new())
-        );
+        assert_eq!(inotify_warning(&v1), None);
+        assert_eq!(blocking_failures(&v1, true), []);
 
         let v2 = Facts {
             inotify_limit: Some(128),
-            ..engine_with(|e| e.cgroup_version = "2".into())
+            ..engine_with(|engine| engine.cgroup_version = "2".into())
         };
         let fix = "sudo sysctl -w fs.inotify.max_user_instances=8192 | sudo tee -a /etc/sysctl.d/99-joinder.conf";
-        assert_eq!(blocking(&v2, true)[0].fix.as_deref(), Some(fix));
-        assert_eq!(blocking(&Facts { nodes: 2, ..v2 }, true), []);
+        assert_eq!(blocking_failures(&v2, true)[0].fix.as_deref(), Some(fix));
+        assert_eq!(blocking_failures(&Facts { nodes: 2, ..v2 }, true), []);
     }
 
     #[test]
     fn instances_that_others_use_only_cause_a_warning() {
-        let busy = Facts {
-            inotify_in_use: 8190,
-            ..well()
-        };
+        let busy = facts_with(|facts| facts.inotify_in_use = 8190);
+
         assert!(inotify_warning(&busy).is_some_and(|text| text.contains("(2, needed 85)")));
-        assert_eq!(blocking(&busy, true), []);
+        assert_eq!(blocking_failures(&busy, true), []);
     }
 
     #[test]
     fn etcd_alone_is_only_blocked_by_another_machine() {
         let poor = Facts {
             capabilities: Some(0),
-            kmsg: Some(false),
+            has_kmsg: Some(false),
             inotify_limit: Some(1),
-            memory: Some(1),
-            ..well()
+            available_memory: Some(1),
+            ..healthy()
         };
         assert_eq!(
             blocking_names(&poor, true),
             ["capabilities", "/dev/kmsg", "inotify instances"]
         );
-        assert_eq!(blocking(&poor, false), []);
+        assert_eq!(blocking_failures(&poor, false), []);
 
+        let virtual_machine = engine_with(|engine| engine.host.kernel = "6.12-linuxkit".into());
         assert_eq!(
-            blocking_names(
-                &engine_with(|e| e.host.kernel = "6.12-linuxkit".into()),
-                false
-            ),
+            blocking_names(&virtual_machine, false),
             ["engine's machine"]
         );
-        assert_eq!(blocking(&engine_with(|e| e.host.kernel.clear()), true), []);
+
+        let unknown_kernel = engine_with(|engine| engine.host.kernel.clear());
+        assert_eq!(blocking_failures(&unknown_kernel, true), []);
     }
 
     #[test]
-    fn on_a_machine_where_all_is_well_all_is_ok() {
-        for check in all(&well()) {
-            assert_eq!(
-                (check.verdict, &check.fix),
-                (Verdict::Ok, &None),
-                "{check:?}"
-            );
+    fn a_healthy_machine_passes_all_checks() {
+        for check in run_all_checks(&healthy()) {
+            assert_eq!(check.verdict, Verdict::Ok, "{check:?}");
+            assert_eq!(check.fix, None, "{check:?}");
         }
     }
 
-    #[test]
-    fn each_check_fails_where_its_fact_is_bad_and_says_what_to_do() {
-        let proxy = || vec![("HTTPS_PROXY".to_owned(), "http://proxy:3128".to_owned())];
-        let cases: Vec<(&str, Verdict, Facts, &str)> = vec![
-            (
-                "engine",
-                Verdict::Fail,
-                Facts {
-                    engine: None,
-                    trouble: "cannot reach it: no\nhint: start it".into(),
-                    ..well()
-                },
-                "start it",
-            ),
-            (
-                "engine",
-                Verdict::Warn,
-                engine_with(|e| e.host.rootless = true),
-                "DOCKER_HOST",
-            ),
+    /// A check's name, facts that it finds fault with, and a part of its fix.
+    type BadFacts = (&'static str, Facts, &'static str);
+
+    fn failing_engines() -> Vec<BadFacts> {
+        let unreachable = Facts {
+            engine: None,
+            engine_error: Some("cannot reach it: no\nhint: start it".into()),
+            ..healthy()
+        };
+        let no_image = "no node image\nhint: joinder build node-image --kubernetes v1.36.3";
+        vec![
+            ("engine", unreachable, "start it"),
             (
                 "engine's machine",
-                Verdict::Fail,
-                engine_with(|e| e.host.kernel = "6.12-linuxkit".into()),
+                engine_with(|engine| engine.host.kernel = "6.12-linuxkit".into()),
                 "joinder-in-docker",
             ),
             (
                 "engine's machine",
-                Verdict::Fail,
-                engine_with(|e| e.arch = "s390x".into()),
+                engine_with(|engine| engine.arch = "s390x".into()),
                 "joinder for s390x",
             ),
             (
-                "linking",
-                Verdict::Warn,
-                Facts {
-                    is_dynamic: true,
-                    ..well()
-                },
-                "+crt-static",
-            ),
-            (
                 "cgroups",
-                Verdict::Fail,
-                engine_with(|e| e.host.cgroup_driver = "none".into()),
+                engine_with(|engine| engine.host.cgroup_driver = "none".into()),
                 "Delegate",
             ),
             (
                 "capabilities",
-                Verdict::Fail,
-                Facts {
-                    capabilities: Some(!(1 << 21)),
-                    ..well()
-                },
+                facts_with(|facts| facts.capabilities = Some(!(1 << 21))),
                 "--cap-add",
             ),
             (
                 "/dev/kmsg",
-                Verdict::Fail,
-                Facts {
-                    kmsg: Some(false),
-                    ..well()
-                },
+                facts_with(|facts| facts.has_kmsg = Some(false)),
                 "mknod",
             ),
             (
                 "images",
-                Verdict::Fail,
-                Facts {
-                    image: Some(Err(
-                        "no node image\nhint: joinder build node-image --kubernetes v1.36.3".into(),
-                    )),
-                    ..well()
-                },
+                facts_with(|facts| facts.image = Some(Err(no_image.into()))),
                 "joinder build node-image --kubernetes v1.36.3",
             ),
-            (
-                "images",
-                Verdict::Warn,
-                Facts {
-                    image: Some(Ok(NodeImage::Published("kindest/node:x".into()))),
-                    ..well()
-                },
-                "joinder build node-image",
-            ),
-            (
-                "memory",
-                Verdict::Fail,
-                Facts {
-                    memory: Some(GIB),
-                    ..well()
-                },
-                "fewer nodes",
-            ),
+        ]
+    }
+
+    fn lacking_resources() -> Vec<BadFacts> {
+        let too_small_for_kind = Facts {
+            free_disk: Some(2 * GIB),
+            image: Some(Ok(NodeImage::Tagged(Image::default()))),
+            ..healthy()
+        };
+        vec![
             (
                 "memory",
-                Verdict::Warn,
-                Facts {
-                    memory: Some(3 * GIB),
-                    ..well()
-                },
+                facts_with(|facts| facts.available_memory = Some(GIB)),
                 "fewer nodes",
             ),
             (
                 "disk",
-                Verdict::Fail,
-                Facts {
-                    disk: Some(500 * MIB),
-                    ..well()
-                },
+                facts_with(|facts| facts.free_disk = Some(500 * MIB)),
                 "prune",
             ),
-            (
-                "disk",
-                Verdict::Fail,
-                Facts {
-                    disk: Some(2 * GIB),
-                    image: Some(Ok(NodeImage::Tagged(Image::default()))),
-                    ..well()
-                },
-                "prune",
-            ),
+            ("disk", too_small_for_kind, "prune"),
             (
                 "inotify instances",
-                Verdict::Fail,
-                Facts {
-                    inotify_limit: Some(16),
-                    ..well()
-                },
+                facts_with(|facts| facts.inotify_limit = Some(16)),
                 "sysctl -w fs.inotify.max_user_instances=",
             ),
             (
                 "inotify watches",
-                Verdict::Fail,
-                Facts {
-                    inotify_watches: Some(16),
-                    ..well()
-                },
+                facts_with(|facts| facts.inotify_watches = Some(16)),
                 "sysctl -w fs.inotify.max_user_watches=",
             ),
             (
                 "open files",
-                Verdict::Fail,
-                Facts {
-                    files_left: Some(100),
-                    ..well()
-                },
+                facts_with(|facts| facts.files_left = Some(100)),
                 "sysctl -w fs.file-max=",
             ),
             (
                 "joinder's open files",
-                Verdict::Fail,
-                Facts {
-                    own_files: Some(20),
-                    ..well()
-                },
+                facts_with(|facts| facts.joinder_file_limit = Some(20)),
                 "ulimit -n",
             ),
             (
                 "a container's open files",
-                Verdict::Fail,
-                Facts {
-                    engine_files: Some(1024),
-                    ..well()
-                },
+                facts_with(|facts| facts.engine_file_limit = Some(1024)),
                 "LimitNOFILE",
             ),
             (
                 "subnets",
-                Verdict::Fail,
-                Facts {
-                    subnets: Some(0),
-                    ..well()
-                },
+                facts_with(|facts| facts.free_subnets = Some(0)),
                 "joinder gc",
+            ),
+        ]
+    }
+
+    fn risky_machines() -> Vec<BadFacts> {
+        let published = NodeImage::Published("kindest/node:x".into());
+        let with_proxy = Facts {
+            proxy_variables: vec!["HTTPS_PROXY"],
+            no_proxy: "localhost,10.96.0.0/12".into(),
+            ..healthy()
+        };
+        vec![
+            (
+                "engine",
+                engine_with(|engine| engine.host.rootless = true),
+                "DOCKER_HOST",
+            ),
+            (
+                "linking",
+                facts_with(|facts| facts.is_dynamic = true),
+                "+crt-static",
+            ),
+            (
+                "images",
+                facts_with(|facts| facts.image = Some(Ok(published))),
+                "joinder build node-image",
+            ),
+            (
+                "memory",
+                facts_with(|facts| facts.available_memory = Some(3 * GIB)),
+                "fewer nodes",
             ),
             (
                 "subnets",
-                Verdict::Warn,
-                Facts {
-                    subnets: Some(3),
-                    ..well()
-                },
+                facts_with(|facts| facts.free_subnets = Some(3)),
                 "joinder gc",
             ),
             (
                 "proxy variables",
-                Verdict::Warn,
-                Facts {
-                    proxies: proxy(),
-                    no_proxy: "localhost,10.96.0.0/12".into(),
-                    ..well()
-                },
+                with_proxy,
                 "export NO_PROXY=localhost,10.96.0.0/12,localhost,127.0.0.1,10.213.0.0/16",
             ),
-        ];
-        let names: std::collections::BTreeSet<&str> =
-            cases.iter().map(|(name, ..)| *name).collect();
-        for (name, verdict, facts, fix) in &cases {
-            let found: Vec<Check> = all(facts)
-                .into_iter()
-                .filter(|c| c.verdict != Verdict::Ok && c.name == *name)
-                .collect();
-            assert_eq!(found.len(), 1, "{name}");
-            assert_eq!(found[0].verdict, *verdict, "{:?}", found[0]);
-            assert!(
-                found[0].fix.as_ref().is_some_and(|f| f.contains(fix)),
-                "{:?}",
-                found[0]
-            );
+        ]
+    }
+
+    #[test]
+    fn each_check_fails_where_its_fact_is_bad_and_says_what_to_do() {
+        let mut tested_names = BTreeSet::new();
+        for (verdict, table) in [
+            (Verdict::Fail, failing_engines()),
+            (Verdict::Fail, lacking_resources()),
+            (Verdict::Warn, risky_machines()),
+        ] {
+            for (name, facts, expected_fix) in table {
+                let mut checks = run_all_checks(&facts);
+                checks.retain(|check| check.name == name);
+                assert_eq!(checks.len(), 1, "{name}");
+
+                let check = &checks[0];
+                assert_eq!(check.verdict, verdict, "{check:?}");
+                assert!(
+                    check
+                        .fix
+                        .as_ref()
+                        .is_some_and(|fix| fix.contains(expected_fix)),
+                    "{check:?}"
+                );
+                tested_names.insert(name);
+            }
         }
+
+        let all_names = run_all_checks(&healthy())
+            .iter()
+            .map(|check| check.name)
+            .collect();
         assert_eq!(
-            names,
-            all(&well()).iter().map(|c| c.name).collect(),
+            tested_names, all_names,
             "each check has a case in which it is not fine"
         );
     }
 
     #[test]
     fn what_cannot_be_seen_is_not_known_and_never_fine() {
-        let blind = Facts {
-            engine: None,
-            trouble: "no".into(),
-            capabilities: None,
-            inotify_limit: None,
-            inotify_watches: None,
-            files_left: None,
-            own_files: None,
-            engine_files: None,
-            disk: None,
-            memory: None,
-            subnets: None,
-            kmsg: None,
-            image: None,
-            ..well()
+        let without_engine = Facts {
+            nodes: 3,
+            engine_error: Some("no".into()),
+            local_kernel: Some("6.1".into()),
+            ..Facts::default()
         };
-        let fine: Vec<&str> = all(&blind)
-            .iter()
-            .filter(|c| c.verdict == Verdict::Ok)
-            .map(|c| c.name)
-            .collect();
-        assert_eq!(fine, ["linking", "proxy variables"]);
+
+        assert_eq!(
+            names_with_verdict(&without_engine, Verdict::Ok),
+            ["linking", "proxy variables"]
+        );
     }
 
     #[test]
     fn more_nodes_need_more() {
-        let failing = |nodes| {
-            all(&Facts { nodes, ..well() })
-                .into_iter()
-                .filter(|c| c.verdict == Verdict::Fail)
-                .count()
-        };
-        assert!(
-            failing(3) == 0 && failing(200) >= 2,
-            "{} {}",
-            failing(3),
-            failing(200)
-        );
+        assert_eq!(names_with_verdict(&healthy(), Verdict::Fail), [""; 0]);
+
+        let failures = names_with_verdict(&facts_with(|facts| facts.nodes = 200), Verdict::Fail);
+        assert!(failures.len() >= 2, "{failures:?}");
     }
 
     #[test]
     fn a_no_proxy_that_has_the_subnets_is_fine() {
         for no_proxy in ["*", "10.0.0.0/8", "localhost, 10.213.0.0/16"] {
             let facts = Facts {
-                proxies: vec![("http_proxy".into(), "x".into())],
+                proxy_variables: vec!["http_proxy"],
                 no_proxy: no_proxy.into(),
-                ..well()
+                ..healthy()
             };
-            assert_eq!(proxies(&facts).verdict, Verdict::Ok, "{no_proxy}");
+            assert_eq!(check_proxies(&facts).verdict, Verdict::Ok, "{no_proxy}");
         }
     }
 
@@ -929,7 +863,9 @@ mod tests {
     fn the_capabilities_of_a_node_all_have_a_number() {
         for capability in CAPABILITIES {
             assert!(
-                NUMBERS.iter().any(|(name, _)| name == capability),
+                CAPABILITY_NUMBERS
+                    .iter()
+                    .any(|(name, _)| name == capability),
                 "{capability}"
             );
         }

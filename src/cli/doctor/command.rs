@@ -1,50 +1,53 @@
 //! Gathers, checks and prints.
 
+use std::fmt::Write as _;
+
 use serde_json::json;
 
-use super::checks::{Check, Verdict, all};
-use super::gather::gather;
-use crate::cli::{Ended, Exit, Output, Signals, stdout};
+use super::checks::{Check, Verdict, run_all_checks};
+use super::gather::gather_facts;
+use crate::cli::stdout::Printout;
+use crate::cli::{CommandResult, Exit, OutputFormat, Signals};
 use crate::text::plain;
 
-pub(crate) async fn doctor(nodes: u8, output: Option<Output>) -> Ended {
+pub(crate) async fn doctor(nodes: u8, format: Option<OutputFormat>) -> CommandResult {
     let signals = Signals::listen();
     let facts = tokio::select! {
         biased;
-        () = signals.stop.soft.cancelled() => return Ok(signals.or(Exit::Passed)),
-        facts = gather(nodes.into()) => facts,
+        () = signals.stop.soft.cancelled() => return Ok(signals.apply_to_exit(Exit::Passed)),
+        facts = gather_facts(nodes.into()) => facts,
     };
-    let checks = all(&facts);
-    let failed = checks.iter().any(|c| c.verdict == Verdict::Fail);
-    let unwell = checks.iter().filter(|c| c.verdict != Verdict::Ok);
-    let names = unwell
-        .map(|c| format!("{}\n", c.name))
-        .collect::<Vec<_>>()
-        .concat();
-    let text = plain(&checks.iter().map(line).collect::<String>());
-    stdout::data(
-        output.unwrap_or(Output::Table),
-        &names,
-        &text,
-        &json!({"nodes": nodes, "ok": !failed, "checks": checks}),
-    )?;
-    Ok(if failed {
-        Exit::BadEnvironment
+    let checks = run_all_checks(&facts);
+    let has_failure = checks.iter().any(|check| check.verdict == Verdict::Fail);
+
+    let not_ok = checks.iter().filter(|check| check.verdict != Verdict::Ok);
+    let printout = Printout {
+        names: not_ok.map(|check| check.name.to_owned()).collect(),
+        text: plain(&describe_checks(&checks)),
+        data: json!({"nodes": nodes, "ok": !has_failure, "checks": checks}),
+    };
+    printout.print(format.unwrap_or(OutputFormat::Table))?;
+
+    if has_failure {
+        Ok(Exit::BadEnvironment)
     } else {
-        Exit::Passed
-    })
+        Ok(Exit::Passed)
+    }
 }
 
-fn line(check: &Check) -> String {
-    let fix = check
-        .fix
-        .as_ref()
-        .map(|fix| format!("{:11}fix: {fix}\n", ""))
-        .unwrap_or_default();
-    format!(
-        "{:<9}  {:<24}  {}\n{fix}",
-        check.verdict.word(),
-        check.name,
-        check.saw
-    )
+fn describe_checks(checks: &[Check]) -> String {
+    let mut text = String::new();
+    for check in checks {
+        let _ = writeln!(
+            text,
+            "{:<9}  {:<24}  {}",
+            check.verdict.as_str(),
+            check.name,
+            check.detail
+        );
+        if let Some(fix) = &check.fix {
+            let _ = writeln!(text, "{:11}fix: {fix}", "");
+        }
+    }
+    text
 }

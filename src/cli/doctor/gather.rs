@@ -4,20 +4,19 @@ use std::path::Path;
 
 use nix::sys::statvfs::statvfs;
 use nix::unistd::{Uid, geteuid};
-use procfs::process::{FDTarget, Process};
+use procfs::process::{FDInfo, FDTarget, Process};
 
-use super::checks::Facts;
-use crate::cli::signals::reach;
+use super::facts::Facts;
+use crate::cli::connect::connect_engine;
 use crate::cluster;
 use crate::engine::docker::Endpoint;
 use crate::engine::{Engine, Runtime};
-use crate::image::lookup::local_images;
-use crate::image::lookup::local_images::NodeImage;
+use crate::image::lookup::local_images::{self, NodeImage};
 use crate::image::{ImageError, Published};
 use crate::sys::env;
 
 /// Go programs such as kubectl read both spellings.
-const PROXIES: &[&str] = &[
+const PROXY_VARIABLES: [&str; 6] = [
     "HTTP_PROXY",
     "HTTPS_PROXY",
     "ALL_PROXY",
@@ -25,190 +24,198 @@ const PROXIES: &[&str] = &[
     "https_proxy",
     "all_proxy",
 ];
+const DOCKER_PID_FILE: &str = "/run/docker.pid";
+const KMSG_DEVICE: &str = "/dev/kmsg";
 
 /// Everything that can be found without creating a container.
-pub(super) async fn gather(nodes: u64) -> Facts {
-    let proxies = PROXIES
-        .iter()
-        .filter_map(|name| Some(((*name).to_owned(), env::var(name)?)))
-        .collect();
-    let no_proxy = env::var("NO_PROXY")
-        .or_else(|| env::var("no_proxy"))
-        .unwrap_or_default();
-    let is_dynamic = !cluster::node::IS_STATIC;
+pub(super) async fn gather_facts(nodes: u64) -> Facts {
     let mut facts = Facts {
-        own_files: limit("/proc/self/limits"),
-        proxies,
-        no_proxy,
         nodes,
-        is_dynamic,
+        joinder_file_limit: read_open_file_limit("/proc/self/limits"),
+        proxy_variables: PROXY_VARIABLES
+            .into_iter()
+            .filter(|name| env::var(name).is_some())
+            .collect(),
+        no_proxy: env::var("NO_PROXY")
+            .or_else(|| env::var("no_proxy"))
+            .unwrap_or_default(),
+        is_dynamic: !cluster::node::IS_STATIC,
+        endpoint: Endpoint::choose().ok(),
         ..Facts::default()
     };
-    facts.endpoint = Endpoint::choose().ok();
 
-    match reach().await {
-        Err(e) => facts.trouble = e.to_string(),
-        Ok((runtime, about)) => {
-            facts.subnets = runtime
-                .networks(&[])
-                .await
-                .ok()
-                .map(|all| cluster::free_subnets(&all));
-            facts.image = Some(
-                default_node_image(runtime.as_ref())
-                    .await
-                    .map_err(|e| e.to_string()),
-            );
-            add_engine(&mut facts, about);
+    match connect_engine().await {
+        Ok(engine) => {
+            add_networks_and_images(&mut facts, engine.runtime.as_ref()).await;
+            add_engine(&mut facts, engine.info);
         }
+        Err(error) => facts.engine_error = Some(error.to_string()),
     }
     facts
 }
 
 /// What can be found out about an engine without calling it.
-pub(super) fn of_engine(engine: Engine, nodes: usize) -> Facts {
+pub(super) fn facts_of_engine(engine: Engine, node_count: usize) -> Facts {
     let mut facts = Facts {
-        nodes: u64::try_from(nodes).unwrap_or(u64::MAX),
+        nodes: u64::try_from(node_count).unwrap_or(u64::MAX),
         ..Facts::default()
     };
     add_engine(&mut facts, engine);
     facts
 }
 
+async fn add_networks_and_images(facts: &mut Facts, runtime: &dyn Runtime) {
+    if let Ok(networks) = runtime.networks(&[]).await {
+        facts.free_subnets = Some(cluster::free_subnets(&networks));
+    }
+
+    let image = default_node_image(runtime).await;
+    facts.image = Some(image.map_err(|error| error.to_string()));
+}
+
+async fn default_node_image(runtime: &dyn Runtime) -> Result<NodeImage, ImageError> {
+    local_images::default_node_image(runtime, &Published::load()?).await
+}
+
 fn add_engine(facts: &mut Facts, engine: Engine) {
-    facts.own_kernel = text("/proc/sys/kernel/osrelease");
+    facts.local_kernel = read_trimmed("/proc/sys/kernel/osrelease");
 
     // The same kernel release means the same machine: an engine in a virtual machine hardly has exactly the same one.
-    if facts.own_kernel.as_ref() == Some(&engine.host.kernel) {
-        add_machine(facts, &engine);
+    if facts.local_kernel.as_ref() == Some(&engine.host.kernel) {
+        add_local_machine(facts, &engine);
     }
     if let Some(pid) = engine_pid(&engine) {
-        add_process(facts, pid);
+        add_engine_process(facts, pid);
     }
 
     facts.engine = Some(engine);
 }
 
-/// Docker's PID file.
-const PID_FILE: &str = "/run/docker.pid";
+/// What can be read locally if the engine runs on this machine.
+fn add_local_machine(facts: &mut Facts, engine: &Engine) {
+    // The limit is per user, and nodes run as the engine's user.
+    let engine_user = if engine.host.rootless {
+        geteuid()
+    } else {
+        Uid::from_raw(0)
+    };
+    facts.inotify_limit = read_number("/proc/sys/fs/inotify/max_user_instances");
+    facts.inotify_in_use = count_inotify_instances(engine_user);
+    facts.inotify_watches = read_number("/proc/sys/fs/inotify/max_user_watches");
 
-const KMSG: &str = "/dev/kmsg";
+    facts.files_left = read_files_left();
+    facts.available_memory = read_available_memory();
+    // if it is missing here, the engine may still have it in another /dev
+    facts.has_kmsg = Path::new(KMSG_DEVICE).exists().then_some(true);
+    if let Ok(file_system) = statvfs(engine.host.store.as_str()) {
+        facts.free_disk = Some(file_system.blocks_available() * file_system.fragment_size());
+    }
+}
 
 /// The engine's process, if it can be seen from here.
 fn engine_pid(engine: &Engine) -> Option<i32> {
-    let listener = engine.host.pid?;
+    let mut pid = engine.host.pid?;
     // With socket activation systemd is the listener, which says nothing about the engine.
-    let pid = if process_name(listener)? == "systemd" {
-        text(PID_FILE)?.parse().ok()?
-    } else {
-        listener
-    };
+    if process_name(pid)? == "systemd" {
+        pid = read_trimmed(DOCKER_PID_FILE)?.parse().ok()?;
+    }
 
-    ["dockerd", "podman"]
-        .contains(&process_name(pid)?.as_str())
-        .then_some(pid)
+    match process_name(pid)?.as_str() {
+        "dockerd" | "podman" => Some(pid),
+        _ => None,
+    }
 }
 
 fn process_name(pid: i32) -> Option<String> {
-    text(&format!("/proc/{pid}/comm"))
+    read_trimmed(&format!("/proc/{pid}/comm"))
 }
 
 /// The capabilities, limits and devices of the engine's process.
-fn add_process(facts: &mut Facts, pid: i32) {
-    let mask = field(&format!("/proc/{pid}/status"), "CapEff:");
-    facts.capabilities = mask.and_then(|mask| u64::from_str_radix(&mask, 16).ok());
-    facts.engine_files = limit(&format!("/proc/{pid}/limits"));
+fn add_engine_process(facts: &mut Facts, pid: i32) {
+    let capabilities = read_field(&format!("/proc/{pid}/status"), "CapEff:");
+    facts.capabilities = capabilities.and_then(|mask| u64::from_str_radix(&mask, 16).ok());
+    facts.engine_file_limit = read_open_file_limit(&format!("/proc/{pid}/limits"));
 
     // In a container or a sandbox, joinder has another /dev than the engine.
-    if dev_mount(Process::myself()).is_some_and(|own| Some(own) == dev_mount(Process::new(pid))) {
-        facts.kmsg = Some(Path::new(KMSG).exists());
+    let joinder_dev = dev_file_system(Process::myself());
+    if joinder_dev.is_some() && joinder_dev == dev_file_system(Process::new(pid)) {
+        facts.has_kmsg = Some(Path::new(KMSG_DEVICE).exists());
     }
 }
 
 /// The device number of the file system that a process has at `/dev`.
-fn dev_mount(process: procfs::ProcResult<Process>) -> Option<String> {
-    let mounts = process.ok()?.mountinfo().ok()?;
-    mounts
-        .0
+fn dev_file_system(process: procfs::ProcResult<Process>) -> Option<String> {
+    let mounts = process.ok()?.mountinfo().ok()?.0;
+    let topmost = mounts
         .into_iter()
-        .rfind(|mount| mount.mount_point == Path::new("/dev"))
-        .map(|mount| mount.majmin)
+        .rfind(|mount| mount.mount_point == Path::new("/dev"))?;
+    Some(topmost.majmin)
 }
 
-/// What can be read locally if the engine runs on this machine.
-fn add_machine(facts: &mut Facts, about: &Engine) {
-    facts.inotify_limit = number("/proc/sys/fs/inotify/max_user_instances");
-    // The limit is per user, and nodes run as the engine's user.
-    facts.inotify_in_use = inotify_instances_of(if about.host.rootless {
-        geteuid()
-    } else {
-        Uid::from_raw(0)
-    });
-    facts.inotify_watches = number("/proc/sys/fs/inotify/max_user_watches");
-    // three numbers: open, free, maximum
-    let files = text("/proc/sys/fs/file-nr").unwrap_or_default();
-    let files: Vec<u64> = files
+/// How many more files the whole system can open.
+fn read_files_left() -> Option<u64> {
+    let text = read_trimmed("/proc/sys/fs/file-nr")?;
+    let numbers: Vec<u64> = text
         .split_whitespace()
-        .filter_map(|n| n.parse().ok())
+        .filter_map(|number| number.parse().ok())
         .collect();
-    facts.files_left = files
-        .first()
-        .zip(files.get(2))
-        .map(|(open, most)| most.saturating_sub(*open));
-    let kib = field("/proc/meminfo", "MemAvailable:").and_then(|kib| kib.parse::<u64>().ok());
-    facts.memory = kib.map(|kib| kib << 10);
-    facts.kmsg = Path::new(KMSG).exists().then_some(true);
-    facts.disk = statvfs(about.host.store.as_str())
-        .ok()
-        .map(|fs| fs.blocks_available() * fs.fragment_size());
+
+    let [open, _free, max, ..] = numbers[..] else {
+        return None;
+    };
+    Some(max.saturating_sub(open))
 }
 
-/// The soft limit of open files.
-fn limit(path: &str) -> Option<u64> {
-    let soft = field(path, "Max open files")?;
-    if soft == "unlimited" {
+fn read_available_memory() -> Option<u64> {
+    let kibibytes: u64 = read_field("/proc/meminfo", "MemAvailable:")?.parse().ok()?;
+    Some(kibibytes << 10)
+}
+
+/// The soft limit, from a process's file `limits`.
+fn read_open_file_limit(path: &str) -> Option<u64> {
+    let limit = read_field(path, "Max open files")?;
+    if limit == "unlimited" {
         Some(u64::MAX)
     } else {
-        soft.parse().ok()
+        limit.parse().ok()
     }
 }
 
 /// The first word after a line's name.
-fn field(path: &str, name: &str) -> Option<String> {
-    let text = text(path)?;
-    let line = text.lines().find_map(|line| line.strip_prefix(name))?;
-    line.split_whitespace().next().map(str::to_owned)
+fn read_field(path: &str, name: &str) -> Option<String> {
+    let text = read_trimmed(path)?;
+    let rest_of_line = text.lines().find_map(|line| line.strip_prefix(name))?;
+    rest_of_line.split_whitespace().next().map(str::to_owned)
 }
 
-fn text(path: &str) -> Option<String> {
-    std::fs::read_to_string(path)
-        .ok()
-        .map(|text| text.trim().to_owned())
+fn read_number(path: &str) -> Option<u64> {
+    read_trimmed(path)?.parse().ok()
 }
 
-fn number(path: &str) -> Option<u64> {
-    text(path)?.parse().ok()
+fn read_trimmed(path: &str) -> Option<String> {
+    let text = std::fs::read_to_string(path).ok()?;
+    Some(text.trim().to_owned())
 }
 
 /// The inotify instances of a user's processes, as far as they can be read.
-fn inotify_instances_of(user: Uid) -> u64 {
-    let processes = procfs::process::all_processes()
-        .into_iter()
-        .flatten()
-        .flatten();
-    let of_user = processes.filter(|process| process.uid().is_ok_and(|uid| uid == user.as_raw()));
+fn count_inotify_instances(user: Uid) -> u64 {
+    let Ok(processes) = procfs::process::all_processes() else {
+        return 0;
+    };
 
-    let files = of_user
-        .filter_map(|process| process.fd().ok())
-        .flatten()
-        .flatten();
-    let instances =
-        files.filter(|file| matches!(&file.target, FDTarget::AnonInode(kind) if kind == "inotify"));
-    u64::try_from(instances.count()).unwrap_or(u64::MAX)
+    let mut count = 0;
+    for process in processes.flatten() {
+        if process.uid().is_ok_and(|uid| uid == user.as_raw())
+            && let Ok(files) = process.fd()
+        {
+            count += files.flatten().filter(is_inotify_instance).count();
+        }
+    }
+    u64::try_from(count).unwrap_or(u64::MAX)
 }
 
-async fn default_node_image(runtime: &dyn Runtime) -> Result<NodeImage, ImageError> {
-    local_images::default_node_image(runtime, &Published::load()?).await
+fn is_inotify_instance(file: &FDInfo) -> bool {
+    matches!(&file.target, FDTarget::AnonInode(kind) if kind == "inotify")
 }
 
 #[cfg(test)]
@@ -222,8 +229,16 @@ mod tests {
 
     #[test]
     fn this_process_has_a_limit_of_open_files() {
-        assert!(limit("/proc/self/limits").is_some_and(|n| n > 0));
-        assert_eq!(limit("/proc/self/no-such"), None);
+        assert!(read_open_file_limit("/proc/self/limits").is_some_and(|limit| limit > 0));
+        assert_eq!(read_open_file_limit("/proc/self/no-such"), None);
+    }
+
+    fn has_inotify_instance(pid: u32) -> bool {
+        let files = std::fs::read_dir(format!("/proc/{pid}/fd")).expect("listed");
+        files
+            .flatten()
+            .filter_map(|file| file.path().read_link().ok())
+            .any(|target| target == Path::new("anon_inode:inotify"))
     }
 
     #[tokio::test]
@@ -235,27 +250,24 @@ mod tests {
             .kill_on_drop(true)
             .spawn()
             .expect("started");
-        let fds = format!("/proc/{}/fd", tail.id().expect("it runs"));
+        let pid = tail.id().expect("it runs");
 
-        let patience = Patience {
+        let options = Patience {
             limit: Duration::from_secs(30),
             every: Duration::from_millis(10),
             stop: CancellationToken::new(),
         };
-        let watching = wait("tail's inotify instance", &patience, || async {
-            let mut targets = std::fs::read_dir(&fds)
-                .expect("listed")
-                .flatten()
-                .filter_map(|fd| fd.path().read_link().ok());
-            if targets.any(|target| target == Path::new("anon_inode:inotify")) {
+        wait("tail's inotify instance", &options, || async {
+            if has_inotify_instance(pid) {
                 Attempt::Done(())
             } else {
                 Attempt::NotYet(String::new())
             }
-        });
-        watching.await.expect("it follows the file");
+        })
+        .await
+        .expect("it follows the file");
 
-        assert!(inotify_instances_of(geteuid()) >= 1);
-        assert_eq!(inotify_instances_of(Uid::from_raw(4_000_000_000)), 0);
+        assert!(count_inotify_instances(geteuid()) >= 1);
+        assert_eq!(count_inotify_instances(Uid::from_raw(4_000_000_000)), 0);
     }
 }

@@ -2,6 +2,7 @@
 
 mod checks;
 mod command;
+mod facts;
 mod gather;
 mod preflight;
 

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::checks::{self, Check};
-use super::gather;
+use super::gather::facts_of_engine;
 use crate::cli::EnvironmentError;
 use crate::cluster::Topology;
 use crate::engine::{Engine, Runtime};
@@ -18,24 +18,28 @@ pub(crate) async fn preflight(runtime: &dyn Runtime, topology: &Topology) -> any
         return Ok(());
     }
 
-    let facts = gather::of_engine(runtime.engine().await?, topology.nodes.len());
-    let failures = checks::blocking(&facts, topology.etcd.is_none());
+    let facts = facts_of_engine(runtime.engine().await?, topology.nodes.len());
+    let has_kubernetes = topology.etcd.is_none();
+    let failures = checks::blocking_failures(&facts, has_kubernetes);
     if failures.is_empty() {
         Ok(())
     } else {
-        Err(EnvironmentError(describe(&failures)).into())
+        Err(EnvironmentError(describe_failures(&failures)).into())
     }
 }
 
-/// Warns if other programs use so many inotify instances that too few are left for `nodes` nodes.
-pub(crate) fn inotify_warning(engine: &Engine, nodes: usize) -> Option<String> {
-    checks::inotify_warning(&gather::of_engine(engine.clone(), nodes))
+/// A warning if other programs use so many inotify instances that too few are left for the nodes.
+pub(crate) fn inotify_warning(engine: &Engine, node_count: usize) -> Option<String> {
+    checks::inotify_warning(&facts_of_engine(engine.clone(), node_count))
 }
 
-fn describe(failures: &[Check]) -> String {
+fn describe_failures(failures: &[Check]) -> String {
     let mut text = "the cluster cannot work with this container engine".to_owned();
-    for Check { name, saw, fix, .. } in failures {
-        let _ = write!(text, "\n  {name}: {saw}");
+    for Check {
+        name, detail, fix, ..
+    } in failures
+    {
+        let _ = write!(text, "\n  {name}: {detail}");
         if let Some(fix) = fix {
             let _ = write!(text, "\n    fix: {fix}");
         }

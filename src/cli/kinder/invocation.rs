@@ -3,21 +3,24 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use clap::Command;
+use clap::builder::StyledStr;
+use clap::{Arg, Command};
 
-use crate::cli::{Ended, EnvironmentError, Exit, stdout};
+use crate::cli::{CommandResult, EnvironmentError, Exit, stdout};
 use crate::sys::env;
 
-/// kinder's version, which users' scripts may check.
-const VERSION: &str = "1.0.0";
-/// The default name of a cluster, as in kind.
-pub(crate) const DEFAULT_NAME: &str = "kind";
-/// Help text of `create cluster` in kinder.
-const MADE: &str = "Create the containers of a cluster; then run `kinder do kubeadm-init` and `kinder do kubeadm-join`";
-const MADE_EXAMPLES: &str = "Examples:\n  kinder create cluster --control-plane-nodes 3 --image kindest/node:v1.36.4\n  kinder do kubeadm-init && kinder do kubeadm-join";
-const CODES: &str = "Exit codes: 0, and 1 for any failure";
+/// Users' scripts may check it.
+const KINDER_VERSION: &str = "1.0.0";
+/// As in kind.
+pub(crate) const DEFAULT_CLUSTER_NAME: &str = "kind";
+pub(crate) const NO_HOME_MESSAGE: &str = "HOME is not set; kinder keeps kubeconfigs below it";
+
+const CREATE_CLUSTER_ABOUT: &str = "Create the containers of a cluster; then run `kinder do kubeadm-init` and `kinder do kubeadm-join`";
+const CREATE_CLUSTER_EXAMPLES: &str = "Examples:\n  kinder create cluster --control-plane-nodes 3 --image kindest/node:v1.36.4\n  kinder do kubeadm-init && kinder do kubeadm-join";
+const EXIT_CODES_HELP: &str = "Exit codes: 0, and 1 for any failure";
+
 /// Commands that exist under both names, as errors and help mention them.
-const VERBS: [&str; 16] = [
+const SHARED_COMMANDS: [&str; 16] = [
     "advise", "build", "cp", "create", "delete", "do ", "doctor", "exec", "export", "gc", "get",
     "lint", "report", "run", "test", "watch",
 ];
@@ -31,12 +34,12 @@ pub(crate) enum InvokedAs {
 
 impl InvokedAs {
     /// Taken from the file name of the program or of the link to it.
-    pub(crate) fn look() -> Self {
-        Self::of(&std::env::args_os().next().unwrap_or_default())
+    pub(crate) fn detect() -> Self {
+        Self::from_program(&std::env::args_os().next().unwrap_or_default())
     }
 
     /// Taken from the first word of a command line.
-    pub(crate) fn of(program: &OsStr) -> Self {
+    pub(crate) fn from_program(program: &OsStr) -> Self {
         if Path::new(program).ends_with("kinder") {
             Self::Kinder
         } else {
@@ -48,130 +51,134 @@ impl InvokedAs {
         self == Self::Kinder
     }
 
-    /// The command line for this name.
-    pub(crate) fn command(self, command: Command) -> Command {
+    pub(crate) fn adapt_grammar(self, grammar: Command) -> Command {
         match self {
-            Self::Joinder => command,
-            // clap adds the program's name itself
-            // the last of several values counts, as with pflag
-            Self::Kinder => spoken(command)
-                .mut_subcommand("create", |create| create.mut_subcommand("cluster", made))
-                .after_help(CODES)
-                .mut_subcommand("do", shown)
-                // flags behind the program need `--` before it, as with pflag
-                .mut_subcommand("exec", |exec| {
-                    exec.mut_arg("command", |words| {
-                        words.trailing_var_arg(false).allow_hyphen_values(false)
-                    })
-                })
-                .mut_subcommand("test", shown)
-                .mut_subcommand("build", |build| {
-                    build.mut_subcommand("node-image-variant", shown)
-                })
-                .mut_subcommand("get", |get| {
-                    get.mut_subcommand("kubeconfig-path", shown)
-                        .mut_subcommand("build-artifacts", shown)
-                })
-                .name("kinder")
-                .bin_name("kinder")
-                .version("version 1.0.0")
-                .args_override_self(true),
+            Self::Joinder => grammar,
+            Self::Kinder => kinder_grammar(grammar),
         }
     }
 
     /// Replaces the program's name in a text that mentions commands.
-    pub(crate) fn words(self, text: &str) -> String {
-        match self {
-            Self::Joinder => text.to_owned(),
-            Self::Kinder => VERBS.iter().fold(text.to_owned(), |text, verb| {
-                text.replace(&format!("joinder {verb}"), &format!("kinder {verb}"))
-            }),
+    pub(crate) fn adapt_text(self, text: &str) -> String {
+        let mut text = text.to_owned();
+        if self.is_kinder() {
+            for command in SHARED_COMMANDS {
+                text = text.replace(&format!("joinder {command}"), &format!("kinder {command}"));
+            }
         }
-    }
-
-    /// The name of the cluster, its user and its context in the user's kubeconfig.
-    pub(crate) fn context(self, cluster: &str) -> String {
-        let program = if self.is_kinder() { "kind" } else { "joinder" };
-        format!("{program}-{cluster}")
-    }
-
-    /// After this exit code, does the command still run in the next node?
-    pub(crate) fn goes_on(self, code: u8) -> bool {
-        self == Self::Joinder || code == 0
+        text
     }
 
     /// kinder only uses 0 and 1, except for the exit code of a command in a node.
-    pub(crate) fn exit(self, exit: Exit) -> Exit {
+    pub(crate) fn adapt_exit(self, exit: Exit) -> Exit {
         if self.is_kinder() && !matches!(exit, Exit::Remote(_)) {
             exit.as_kinder()
         } else {
             exit
         }
     }
+
+    /// The name of the cluster, its user and its context in the user's kubeconfig.
+    pub(crate) fn context_name(self, cluster: &str) -> String {
+        let program = if self.is_kinder() { "kind" } else { "joinder" };
+        format!("{program}-{cluster}")
+    }
+
+    /// After this exit code in one node, does `exec` still run its command in the next?
+    pub(crate) fn continues_after(self, code: u8) -> bool {
+        self == Self::Joinder || code == 0
+    }
+}
+
+fn kinder_grammar(grammar: Command) -> Command {
+    adapt_help_and_defaults(grammar)
+        .mut_subcommand("create", |create| {
+            create.mut_subcommand("cluster", adapt_create_cluster)
+        })
+        .after_help(EXIT_CODES_HELP)
+        .mut_subcommand("do", unhide)
+        .mut_subcommand("exec", require_separator_before_flags)
+        .mut_subcommand("test", unhide)
+        .mut_subcommand("build", |build| {
+            build.mut_subcommand("node-image-variant", unhide)
+        })
+        .mut_subcommand("get", |get| {
+            get.mut_subcommand("kubeconfig-path", unhide)
+                .mut_subcommand("build-artifacts", unhide)
+        })
+        .name("kinder")
+        .bin_name("kinder")
+        // clap adds the program's name itself
+        .version("version 1.0.0")
+        // the last of several values counts, as with pflag
+        .args_override_self(true)
 }
 
 /// `create cluster` runs no kubeadm here, so there is no kubeconfig yet.
-fn made(command: Command) -> Command {
+fn adapt_create_cluster(command: Command) -> Command {
     command
-        .about(MADE)
-        .after_help(MADE_EXAMPLES)
+        .about(CREATE_CLUSTER_ABOUT)
+        .after_help(CREATE_CLUSTER_EXAMPLES)
         .mut_arg("kubeconfig", |arg| arg.hide(true))
         .mut_arg("order", |arg| arg.hide(true))
 }
 
+/// Flags after the program need `--` before it, as with pflag.
+fn require_separator_before_flags(exec: Command) -> Command {
+    exec.mut_arg("command", |arg| {
+        arg.trailing_var_arg(false).allow_hyphen_values(false)
+    })
+}
+
 /// Commands that only kinder's users need are hidden from joinder's help.
-fn shown(command: Command) -> Command {
+fn unhide(command: Command) -> Command {
     command.hide(false)
 }
 
-/// Adapts the help and the default names of clusters.
-fn spoken(command: Command) -> Command {
-    let said = |text: &clap::builder::StyledStr| {
-        InvokedAs::Kinder
-            .words(&text.to_string())
-            .replace(" joinder-", " kind-")
-    };
-    let (about, after) = (
-        command.get_about().map(said),
-        command.get_after_help().map(said),
-    );
-    let command = command.mut_args(|arg| {
-        let arg = if arg.get_id() == "name" && !arg.get_default_values().is_empty() {
-            arg.default_value(DEFAULT_NAME)
-        } else {
-            arg
-        };
-        match arg.get_help().map(ToString::to_string) {
-            Some(help) if help.contains("[default: joinder]") => {
-                arg.help(help.replace("[default: joinder]", "[default: kind]"))
-            }
-            _ => arg,
-        }
-    });
-    let command = about.into_iter().fold(command, Command::about);
-    after
-        .into_iter()
-        .fold(command, Command::after_help)
-        .mut_subcommands(spoken)
+/// Puts kinder's names into a command and all below it.
+fn adapt_help_and_defaults(mut command: Command) -> Command {
+    if let Some(about) = command.get_about().map(adapt_help_text) {
+        command = command.about(about);
+    }
+    if let Some(after_help) = command.get_after_help().map(adapt_help_text) {
+        command = command.after_help(after_help);
+    }
+    command
+        .mut_args(adapt_default_cluster_name)
+        .mut_subcommands(adapt_help_and_defaults)
 }
 
-/// `kinder version`.
-pub(crate) fn version() -> Ended {
-    stdout::write(&format!("v{VERSION}\n"))
+fn adapt_help_text(text: &StyledStr) -> String {
+    InvokedAs::Kinder
+        .adapt_text(&text.to_string())
+        .replace(" joinder-", " kind-")
 }
 
-/// Why a cluster's kubeconfig has no place.
-pub(crate) const NO_HOME: &str = "HOME is not set; kinder keeps kubeconfigs below it";
-
-/// Where kinder keeps a cluster's kubeconfig.
-pub(crate) fn kubeconfig_file(name: &str) -> Option<PathBuf> {
-    env::var("HOME").map(|home| Path::new(&home).join(format!(".kube/kind-config-{name}")))
+fn adapt_default_cluster_name(mut arg: Arg) -> Arg {
+    if arg.get_id() == "name" && !arg.get_default_values().is_empty() {
+        arg = arg.default_value(DEFAULT_CLUSTER_NAME);
+    }
+    if let Some(help) = arg.get_help().map(ToString::to_string)
+        && help.contains("[default: joinder]")
+    {
+        arg = arg.help(help.replace("[default: joinder]", "[default: kind]"));
+    }
+    arg
 }
 
-/// `get kubeconfig-path`.
-pub(crate) fn kubeconfig_path(name: &str) -> Ended {
-    let file = kubeconfig_file(name).ok_or_else(|| EnvironmentError(NO_HOME.into()))?;
-    stdout::write(&format!("{}\n", file.display()))
+pub(crate) fn print_version() -> CommandResult {
+    stdout::print_text(&format!("v{KINDER_VERSION}\n"))
+}
+
+/// Where kinder keeps a cluster's kubeconfig; `None` without `HOME`.
+pub(crate) fn kubeconfig_file(cluster: &str) -> Option<PathBuf> {
+    let home = env::var("HOME")?;
+    Some(Path::new(&home).join(format!(".kube/kind-config-{cluster}")))
+}
+
+pub(crate) fn print_kubeconfig_path(cluster: &str) -> CommandResult {
+    let file = kubeconfig_file(cluster).ok_or_else(|| EnvironmentError(NO_HOME_MESSAGE.into()))?;
+    stdout::print_text(&format!("{}\n", file.display()))
 }
 
 #[cfg(test)]
@@ -179,37 +186,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinder_ends_at_the_first_node_that_fails_and_its_contexts_are_kinds() {
-        assert!(
-            InvokedAs::Joinder.goes_on(1)
-                && InvokedAs::Kinder.goes_on(0)
-                && !InvokedAs::Kinder.goes_on(1)
-        );
-        assert_eq!(
-            [
-                InvokedAs::Joinder.context("a"),
-                InvokedAs::Kinder.context("a")
-            ],
-            ["joinder-a", "kind-a"]
-        );
+    fn only_kinder_ends_at_the_first_node_that_fails() {
+        assert!(InvokedAs::Joinder.continues_after(1));
+        assert!(InvokedAs::Kinder.continues_after(0));
+        assert!(!InvokedAs::Kinder.continues_after(1));
+    }
+
+    #[test]
+    fn kinders_contexts_are_named_as_kinds() {
+        assert_eq!(InvokedAs::Joinder.context_name("a"), "joinder-a");
+        assert_eq!(InvokedAs::Kinder.context_name("a"), "kind-a");
     }
 
     #[test]
     fn only_the_code_of_a_command_in_a_node_is_neither_0_nor_1() {
-        for (exit, kinder) in [
+        for (exit, kinder_code) in [
             (Exit::Passed, 0),
             (Exit::Failed, 1),
             (Exit::BadCommandLine, 1),
             (Exit::Left, 1),
             (Exit::Remote(7), 7),
         ] {
-            assert_eq!(
-                (
-                    InvokedAs::Kinder.exit(exit).code(),
-                    InvokedAs::Joinder.exit(exit)
-                ),
-                (kinder, exit)
-            );
+            assert_eq!(InvokedAs::Kinder.adapt_exit(exit).code(), kinder_code);
+            assert_eq!(InvokedAs::Joinder.adapt_exit(exit), exit);
         }
     }
 }

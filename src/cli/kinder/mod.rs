@@ -8,5 +8,6 @@ pub(super) mod test;
 pub(super) mod variant;
 
 pub(super) use invocation::{
-    DEFAULT_NAME, InvokedAs, NO_HOME, kubeconfig_file, kubeconfig_path, version,
+    DEFAULT_CLUSTER_NAME, InvokedAs, NO_HOME_MESSAGE, kubeconfig_file, print_kubeconfig_path,
+    print_version,
 };

@@ -4,78 +4,96 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 
-use crate::cli::{stderr, stdout};
+use crate::cli::stdout;
 use crate::event::{Entry, Event, Outcome};
 use crate::plan::Plan;
 use crate::report::KinderLines;
+use crate::state::Bus;
+use crate::text::plain;
 
-/// Prints kinder's lines on standard output until the bus closes. On a terminal, joinder's own view is shown instead.
-pub(crate) async fn console(mut events: mpsc::UnboundedReceiver<Entry>) -> Tally {
-    let mut lines = KinderLines::default();
-    let mut tally = Tally::default();
-    let shown = !std::io::stdout().is_terminal();
-    while let Some(Entry { event, .. }) = events.recv().await {
-        tally.count(&event);
-        let text = lines.apply(&event);
-        if shown && !text.is_empty() {
-            // A reader that is gone does not change the result.
-            let _ = stdout::write(&text);
-        }
-    }
-    tally
-}
-
-/// The output of `--dry-run` when called as kinder.
-pub(crate) fn dry_run(plan: &Plan) -> String {
-    for warning in &plan.topology.warnings {
-        stderr::say(&format!("warning: {warning}"));
-    }
+/// The output of `--dry-run`.
+pub(crate) fn describe_plan(plan: &Plan) -> String {
     plan.outline().iter().map(KinderLines::begin).collect()
 }
 
-/// Number of tasks, as in kinder's last lines.
+/// Prints kinder's lines while a run goes on. That their reader is gone does not change the result of the run.
+pub(crate) struct KinderConsole {
+    printer: JoinSet<TaskCounts>,
+}
+
+impl KinderConsole {
+    pub(crate) fn start(events: &Bus) -> Self {
+        let mut printer = JoinSet::new();
+        printer.spawn(print_events(events.subscribe()));
+        Self { printer }
+    }
+
+    /// Waits until the bus is closed, and prints kinder's last lines.
+    pub(crate) async fn finish(self, took: Duration, has_complete_record: bool) {
+        for counts in self.printer.join_all().await {
+            let _ = stdout::print_text(&plain(&counts.summary(took, has_complete_record)));
+        }
+    }
+}
+
+async fn print_events(mut events: mpsc::UnboundedReceiver<Entry>) -> TaskCounts {
+    // on a terminal, joinder's own view is shown instead
+    let is_terminal = std::io::stdout().is_terminal();
+    let mut lines = KinderLines::default();
+    let mut counts = TaskCounts::default();
+
+    while let Some(Entry { event, .. }) = events.recv().await {
+        counts.add(&event);
+        let text = lines.apply(&event);
+        if !is_terminal && !text.is_empty() {
+            let _ = stdout::print_text(&text);
+        }
+    }
+    counts
+}
+
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
-    all: usize,
+struct TaskCounts {
+    total: usize,
     passed: usize,
     failed: usize,
     skipped: usize,
 }
 
-impl Tally {
-    fn count(&mut self, event: &Event) {
-        if let Event::CaseStarted { tasks, .. } = event {
-            self.all += tasks.len();
-        }
-        if let Event::TaskFinished {
-            outcome, counts, ..
-        } = event
-        {
-            match outcome {
+impl TaskCounts {
+    fn add(&mut self, event: &Event) {
+        match event {
+            Event::CaseStarted { tasks, .. } => self.total += tasks.len(),
+            Event::TaskFinished {
+                outcome,
+                counts: fails_case,
+                ..
+            } => match outcome {
                 Outcome::Skipped { .. } => self.skipped += 1,
                 Outcome::Stopped => self.failed += 1,
-                _ if *counts => self.failed += 1,
+                _ if *fails_case => self.failed += 1,
                 _ => self.passed += 1,
-            }
+            },
+            _ => {}
         }
     }
 
-    /// kinder's last lines. A run only succeeds if its record is `whole`.
-    pub(crate) fn closing(&self, took: Duration, whole: bool) -> String {
+    fn summary(&self, took: Duration, has_complete_record: bool) -> String {
         let Self {
-            all,
+            total,
             passed,
             failed,
             skipped,
         } = self;
-        let word = if *failed == 0 && passed + skipped == *all && whole {
-            "SUCCESS!"
-        } else {
-            "FAIL!"
-        };
+        let is_success = *failed == 0 && passed + skipped == *total && has_complete_record;
+        let result = if is_success { "SUCCESS!" } else { "FAIL!" };
+
         format!(
-            "Ran {} of {all} tasks in {:.3} seconds\n{word} -- {passed} tasks Passed | {failed} Failed | {skipped} Skipped\n\nsee junit_runner.xml and task logs files for more details\n\n",
+            "Ran {} of {total} tasks in {:.3} seconds\n\
+             {result} -- {passed} tasks Passed | {failed} Failed | {skipped} Skipped\n\n\
+             see junit_runner.xml and task logs files for more details\n\n",
             passed + failed,
             took.as_secs_f64()
         )

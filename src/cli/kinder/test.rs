@@ -1,25 +1,34 @@
 //! `joinder test workflow`: runs a workflow as kinder does.
 
+use std::path::PathBuf;
+
+use anyhow::anyhow;
+
 use crate::cli::args::{RunArgs, WorkflowArgs};
 use crate::cli::run::{self, OutputStyle};
-use crate::cli::{Ended, Exit, stderr};
+use crate::cli::{CommandResult, Exit, stderr};
 
-pub(crate) async fn workflow(args: WorkflowArgs) -> Ended {
+pub(crate) async fn run_workflow(args: WorkflowArgs) -> CommandResult {
     // kinder would stop without cleanup and without JUnit files, which is of no use
     let _ = args.exit_on_task_error;
     if args.config.is_dir() {
-        let what = format!(
+        let error = anyhow!(
             "{} is a folder, but CONFIG must be a file; `joinder run` runs all workflows in a folder",
             args.config.display()
         );
-        return Err(Exit::Unexpected.because(anyhow::anyhow!(what)));
+        return Err(Exit::Unexpected.because(error));
     }
-    let run = RunArgs {
+
+    let run_args = RunArgs {
         files: vec![args.config],
-        artifacts: args.artifacts.filter(|dir| !dir.is_empty()).map(Into::into),
+        artifacts: args
+            .artifacts
+            .filter(|dir| !dir.is_empty())
+            .map(PathBuf::from),
         dry_run: args.dry_run,
         verbose: args.verbose,
         ..RunArgs::default()
     };
-    Ok(stderr::exit(run::run(run, OutputStyle::Kinder).await).as_kinder())
+    let result = run::run(&run_args, OutputStyle::Kinder).await;
+    Ok(stderr::report_result(result).as_kinder())
 }

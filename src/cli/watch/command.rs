@@ -7,169 +7,195 @@ use std::time::Duration;
 
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::snapshot::board;
+use super::snapshot::take_snapshot;
 use crate::cli::args::{WatchArgs, WatchOutput};
-use crate::cli::{Ended, Exit, Signals, stderr, stdout};
+use crate::cli::{CommandResult, Exit, Signals, stderr, stdout};
 use crate::cluster::node::{Node, Role, path};
 use crate::cluster::observe::Observer;
-use crate::cluster::{self, Following, InventoryError};
+use crate::cluster::{self, Following, Found, InventoryError};
 use crate::engine::Runtime;
 use crate::report::{Screen, reader_gone};
 use crate::state::{Bus, ClusterState};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 
-/// Time between two updates.
-const BEAT: Duration = Duration::from_secs(1);
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the first output waits for nodes to answer.
-const FIRST: Duration = Duration::from_secs(4);
+const FIRST_OUTPUT_TIMEOUT: Duration = Duration::from_secs(4);
 
-pub(crate) async fn watch(args: &WatchArgs) -> Ended {
+pub(crate) async fn watch(args: &WatchArgs) -> CommandResult {
+    let name = &args.cluster.name;
     let signals = Signals::listen();
-    let runtime = signals.runtime().await?;
+    let runtime = signals.connect_runtime().await?;
     // here an unknown name is an error with suggestions; later a missing cluster means that it was deleted
-    signals.end(cluster::find(runtime.as_ref(), &args.cluster.name).await)?;
+    signals.apply_to_result(cluster::find(runtime.as_ref(), name).await)?;
+
     let mut screen = Screen::look(args.output == Some(WatchOutput::Json), args.once);
-    let mut watching = Watching {
-        args,
-        observer: Observer::start(std::iter::empty(), &Bus::new()),
-        following: Following::new(runtime.clone()),
-        runtime,
-        kubernetes: String::new(),
-        began: Instant::now(),
-        trouble: None,
-        shown: false,
-    };
-    let gone = watching.run(&mut screen, &signals.stop).await;
+    let mut watcher = Watcher::new(args, runtime);
+    let result = watcher.run(&mut screen, &signals.stop).await;
     screen.close();
-    if let Ok(true) = gone {
-        stderr::say(&format!("cluster {:?} was deleted", args.cluster.name));
+
+    if let Ok(ClusterStatus::Deleted) = result {
+        stderr::print(&format!("cluster {name:?} was deleted"));
     }
-    stdout::written(gone.map(drop))?;
-    signals.end(Ended::Ok(signals.or(Exit::Passed)))
+    stdout::check_write(result.map(drop))?;
+    signals.apply_to_result(CommandResult::Ok(signals.apply_to_exit(Exit::Passed)))
 }
 
-struct Watching<'a> {
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ClusterStatus {
+    /// As far as is known.
+    Exists,
+    Deleted,
+}
+
+struct Watcher<'a> {
     args: &'a WatchArgs,
     runtime: Arc<dyn Runtime>,
     observer: Observer,
-    following: Following,
-    kubernetes: String,
-    began: Instant,
-    /// The engine's last error, so that it is reported once.
-    trouble: Option<String>,
-    shown: bool,
+    tracker: Following,
+    /// Empty until a control plane has reported it.
+    kubernetes_version: String,
+    started: Instant,
+    /// So that it is reported once.
+    last_engine_error: Option<String>,
+    has_shown_snapshot: bool,
 }
 
-impl Watching<'_> {
-    /// Runs until a signal comes, the requested output is shown, or the cluster is deleted. Was it deleted?
-    async fn run(&mut self, screen: &mut Screen, stop: &Stop) -> io::Result<bool> {
-        let mut beat = interval(BEAT);
-        beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut unread = pin!(reader_gone());
+impl<'a> Watcher<'a> {
+    fn new(args: &'a WatchArgs, runtime: Arc<dyn Runtime>) -> Self {
+        Self {
+            args,
+            observer: Observer::start(std::iter::empty(), &Bus::new()),
+            tracker: Following::new(runtime.clone()),
+            runtime,
+            kubernetes_version: String::new(),
+            started: Instant::now(),
+            last_engine_error: None,
+            has_shown_snapshot: false,
+        }
+    }
+
+    /// Runs until a signal comes, the requested output is shown, or the cluster is deleted.
+    async fn run(&mut self, screen: &mut Screen, stop: &Stop) -> io::Result<ClusterStatus> {
+        let mut updates = interval(UPDATE_INTERVAL);
+        updates.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut output_closed = pin!(reader_gone());
+
         loop {
             tokio::select! {
                 biased;
-                () = stop.soft.cancelled() => return Ok(false),
-                () = &mut unread => return Err(io::ErrorKind::BrokenPipe.into()),
-                reached = self.following.reached() => match self.following.clock_mismatch() {
-                    Some(mismatch) => stop.abort.request(mismatch),
-                    None => self.add(reached).await,
-                },
-                _ = beat.tick() => {
-                    let gone = tokio::select! {
-                        () = stop.soft.cancelled() => return Ok(false),
-                        gone = self.look() => gone,
-                    };
-                    if gone || self.show(screen)? && self.args.once {
-                        return Ok(gone);
-                    }
+                () = stop.soft.cancelled() => return Ok(ClusterStatus::Exists),
+                () = &mut output_closed => return Err(io::ErrorKind::BrokenPipe.into()),
+                node = self.tracker.reached() => {
+                    self.on_connection_attempt(node, stop).await;
+                    continue;
+                }
+                _ = updates.tick() => {}
+            }
+
+            let status = tokio::select! {
+                () = stop.soft.cancelled() => return Ok(ClusterStatus::Exists),
+                status = self.refresh_nodes() => status,
+            };
+            if status == ClusterStatus::Deleted {
+                return Ok(status);
+            }
+            if self.is_ready_to_show() {
+                self.show_snapshot(screen)?;
+                if self.args.once {
+                    return Ok(status);
                 }
             }
         }
     }
 
-    async fn add(&mut self, reached: Option<Arc<Node>>) {
-        let Some(node) = reached else { return };
+    /// `node` is `None` if the attempt has failed.
+    async fn on_connection_attempt(&mut self, node: Option<Arc<Node>>, stop: &Stop) {
+        if let Some(mismatch) = self.tracker.clock_mismatch() {
+            stop.abort.request(mismatch);
+            return;
+        }
+        let Some(node) = node else { return };
+
         self.observer.add(&node);
-        if self.kubernetes.is_empty() && node.role == Role::ControlPlane {
+        if self.kubernetes_version.is_empty() && node.role == Role::ControlPlane {
             let version = node.read(path::VERSION).await.unwrap_or_default();
             String::from_utf8_lossy(&version)
                 .trim()
-                .clone_into(&mut self.kubernetes);
+                .clone_into(&mut self.kubernetes_version);
         }
     }
 
-    /// Updates the list of nodes. Was the cluster deleted?
-    async fn look(&mut self) -> bool {
+    async fn refresh_nodes(&mut self) -> ClusterStatus {
         match cluster::find(self.runtime.as_ref(), &self.args.cluster.name).await {
-            Ok(found) => {
-                let Self {
-                    following,
-                    observer,
-                    ..
-                } = self;
-                let gone = following.look(&found, |node| {
-                    observer.look(|record| record.lost(node).is_some())
-                });
-                for node in &gone {
-                    observer.forget(node);
-                }
-                self.trouble = None;
-                false
+            Ok(containers) => {
+                self.track_containers(&containers);
+                self.last_engine_error = None;
             }
-            Err(InventoryError::NoSuch { .. }) => true,
-            Err(e) => {
-                let said = e.to_string();
-                if self.trouble.as_ref() != Some(&said) {
-                    stderr::say(&format!("warning: {said}"));
-                }
-                self.trouble = Some(said);
-                false
-            }
+            Err(InventoryError::NoSuch { .. }) => return ClusterStatus::Deleted,
+            Err(error) => self.report_engine_error(error.to_string()),
+        }
+        ClusterStatus::Exists
+    }
+
+    fn track_containers(&mut self, containers: &Found) {
+        let observer = &mut self.observer;
+        let removed_nodes = self.tracker.look(containers, |node| {
+            observer.look(|state| state.lost(node).is_some())
+        });
+        for node in &removed_nodes {
+            observer.forget(node);
         }
     }
 
-    /// Shows the state once all nodes have answered or had time to. Was it shown?
-    fn show(&mut self, screen: &mut Screen) -> io::Result<bool> {
-        let Self {
-            following,
-            observer,
-            ..
-        } = self;
-        if !self.shown
-            && self.began.elapsed() < FIRST
-            && !observer.look(|record| answered(following, record))
-        {
-            return Ok(false);
+    fn report_engine_error(&mut self, message: String) {
+        if self.last_engine_error.as_ref() != Some(&message) {
+            stderr::warn(&message);
         }
-        self.shown = true;
-        let board = observer.look(|record| {
-            board(
+        self.last_engine_error = Some(message);
+    }
+
+    /// The first output waits until all nodes have answered, or had time to.
+    fn is_ready_to_show(&self) -> bool {
+        self.has_shown_snapshot
+            || self.started.elapsed() >= FIRST_OUTPUT_TIMEOUT
+            || self
+                .observer
+                .look(|state| all_nodes_have_answered(&self.tracker, state))
+    }
+
+    fn show_snapshot(&mut self, screen: &mut Screen) -> io::Result<()> {
+        self.has_shown_snapshot = true;
+        let snapshot = self.observer.look(|state| {
+            take_snapshot(
                 &self.args.cluster.name,
-                &self.kubernetes,
-                following.nodes(),
-                record,
+                &self.kubernetes_version,
+                self.tracker.nodes(),
+                state,
                 Stamp::now(),
             )
         });
-        screen.show(&board)?;
-        Ok(true)
+        screen.show(&snapshot)
     }
 }
 
-/// Do all running nodes have a sample, and two measurements of their resource use?
-fn answered(following: &Following, record: &ClusterState) -> bool {
-    let seen = following
+/// Do all connected nodes have a sample, and two measurements of their resource use?
+fn all_nodes_have_answered(tracker: &Following, state: &ClusterState) -> bool {
+    if !tracker.tried() {
+        return false;
+    }
+
+    let mut connected = tracker
         .nodes()
         .iter()
-        .filter(|(_, followed)| followed.node.is_some())
-        .all(|(name, followed)| {
-            let used = record
-                .measures
-                .latest(name)
-                .any(|(_, latest)| latest.cores.is_some());
-            used && (followed.role == Role::Worker || record.last(name).is_some())
-        });
-    following.tried() && seen
+        .filter(|(_, tracked)| tracked.node.is_some());
+    connected.all(|(name, tracked)| {
+        let has_cpu_usage = state
+            .measures
+            .latest(name)
+            .any(|(_, usage)| usage.cores.is_some());
+        let has_sample = tracked.role == Role::Worker || state.last(name).is_some();
+        has_cpu_usage && has_sample
+    })
 }

@@ -5,35 +5,56 @@ use tokio::sync::mpsc;
 use crate::cli::{stderr, stdout};
 use crate::event::{Entry, Event};
 use crate::report;
+use crate::sys::shell;
 
-/// Prints events until the bus is closed; with `several` nodes in parallel, lines carry the node's name.
-/// A dry run prints only the plan.
-pub(crate) async fn show(mut entry: mpsc::UnboundedReceiver<Entry>, several: bool, dry_run: bool) {
-    while let Some(entry) = entry.recv().await {
-        let is_plan = matches!(entry.event, Event::Note { .. } | Event::Warning { .. });
-        // phases also arrive as output lines
-        if matches!(entry.event, Event::KubeadmPhase { .. }) || (dry_run && !is_plan) {
-            continue;
-        }
-        if let Event::KubeadmLine { node, line, .. } | Event::Output { node, line, .. } =
-            &entry.event
-        {
-            let node = if several {
-                format!("{node}: ")
+/// Prints the events of an action. A reader that stops early (`| head`) does not stop the action.
+#[derive(Clone, Copy)]
+pub(super) struct ActionPrinter {
+    /// Several nodes run at once, so each line begins with its node's name.
+    pub(super) names_nodes: bool,
+    /// Only the plan is printed.
+    pub(super) dry_run: bool,
+}
+
+impl ActionPrinter {
+    /// Returns when the bus is closed.
+    pub(super) async fn print_events(self, mut events: mpsc::UnboundedReceiver<Entry>) {
+        while let Some(entry) = events.recv().await {
+            if self.dry_run {
+                print_plan_line(&entry);
             } else {
-                String::new()
-            };
-            // a reader that stops early (`| head`) must not stop the action
-            let _ = stdout::document(&format!("{node}{line}\n"));
-        } else if let Event::KubeadmStarted { node, argv } = &entry.event {
-            stderr::say(&format!("{node} $ {}", crate::sys::shell::line(argv)));
-        } else if let Some(line) = report::words(&entry) {
-            let line = line.trim_start_matches(' ');
-            if dry_run {
-                let _ = stdout::write(&format!("{line}\n"));
-            } else {
-                stderr::say(line);
+                self.print_event(&entry);
             }
         }
+    }
+
+    fn print_event(self, entry: &Entry) {
+        match &entry.event {
+            // phases also arrive as output lines
+            Event::KubeadmPhase { .. } => {}
+            Event::KubeadmLine { node, line, .. } | Event::Output { node, line, .. } => {
+                let text = if self.names_nodes {
+                    format!("{node}: {line}\n")
+                } else {
+                    format!("{line}\n")
+                };
+                let _ = stdout::print_document(&text);
+            }
+            Event::KubeadmStarted { node, argv } => {
+                stderr::print(&format!("{node} $ {}", shell::line(argv)));
+            }
+            _ => {
+                if let Some(text) = report::words(entry) {
+                    stderr::print(text.trim_start_matches(' '));
+                }
+            }
+        }
+    }
+}
+
+fn print_plan_line(entry: &Entry) {
+    let is_part_of_plan = matches!(entry.event, Event::Note { .. } | Event::Warning { .. });
+    if is_part_of_plan && let Some(text) = report::words(entry) {
+        let _ = stdout::print_text(&format!("{}\n", text.trim_start_matches(' ')));
     }
 }

@@ -4,17 +4,23 @@ use anyhow::bail;
 
 /// `--NAME=VALUE`, in the order of first use; if a name is repeated, the last value counts.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Flags(Vec<(String, String)>);
+pub(super) struct Flags(Vec<Flag>);
+
+#[derive(Debug, PartialEq, Eq)]
+struct Flag {
+    name: String,
+    value: String,
+}
 
 impl Flags {
     /// From `--a=b --c=d`.
-    pub(crate) fn read(text: &str) -> anyhow::Result<Self> {
+    pub(super) fn parse(text: &str) -> anyhow::Result<Self> {
         let mut flags = Self::default();
         for word in text.split_ascii_whitespace() {
-            match word
+            let assignment = word
                 .strip_prefix("--")
-                .and_then(|word| word.split_once('='))
-            {
+                .and_then(|rest| rest.split_once('='));
+            match assignment {
                 Some((name, value)) if !name.is_empty() => flags.set(name, value),
                 _ => bail!("{word:?}: write each flag as --NAME=VALUE, without spaces"),
             }
@@ -22,37 +28,43 @@ impl Flags {
         Ok(flags)
     }
 
-    pub(crate) fn has(&self, name: &str) -> bool {
-        self.0.iter().any(|(known, _)| known == name)
+    pub(super) fn contains(&self, name: &str) -> bool {
+        self.0.iter().any(|flag| flag.name == name)
     }
 
-    pub(crate) fn set(&mut self, name: &str, value: &str) {
-        match self.0.iter_mut().find(|(known, _)| known == name) {
-            Some((_, known)) => value.clone_into(known),
-            None => self.0.push((name.to_owned(), value.to_owned())),
+    pub(super) fn set(&mut self, name: &str, value: &str) {
+        match self.find_mut(name) {
+            Some(flag) => value.clone_into(&mut flag.value),
+            None => self.0.push(Flag {
+                name: name.to_owned(),
+                value: value.to_owned(),
+            }),
         }
     }
 
-    pub(crate) fn set_default(&mut self, name: &str, value: &str) {
-        if !self.has(name) {
+    pub(super) fn set_default(&mut self, name: &str, value: &str) {
+        if !self.contains(name) {
             self.set(name, value);
         }
     }
 
-    /// Adds an alternative to an existing pattern.
-    pub(crate) fn or(&mut self, name: &str, pattern: &str) {
-        let both = self
-            .0
-            .iter()
-            .find(|(known, _)| known == name)
-            .map(|(_, known)| format!("{known}|{pattern}"));
-        self.set(name, both.as_deref().unwrap_or(pattern));
+    /// Lets a flag whose value is a regular expression match `pattern` too.
+    pub(super) fn add_pattern(&mut self, name: &str, pattern: &str) {
+        match self.find_mut(name) {
+            Some(flag) => flag.value = format!("{}|{pattern}", flag.value),
+            None => self.set(name, pattern),
+        }
     }
 
-    pub(crate) fn words(&self) -> impl Iterator<Item = String> {
+    pub(super) fn arguments(&self) -> Vec<String> {
         self.0
             .iter()
-            .map(|(name, value)| format!("--{name}={value}"))
+            .map(|flag| format!("--{}={}", flag.name, flag.value))
+            .collect()
+    }
+
+    fn find_mut(&mut self, name: &str) -> Option<&mut Flag> {
+        self.0.iter_mut().find(|flag| flag.name == name)
     }
 }
 
@@ -60,25 +72,25 @@ impl Flags {
 mod tests {
     use super::*;
 
-    fn words(flags: &Flags) -> String {
-        flags.words().collect::<Vec<_>>().join(" ")
-    }
-
     #[test]
     fn flags_keep_their_order_and_the_last_of_a_name_counts() {
-        let mut flags = Flags::read(" --b=1  --a=x=y --b=2 --c= ").expect("fine");
+        let mut flags = Flags::parse(" --b=1  --a=x=y --b=2 --c= ").expect("fine");
         flags.set_default("a", "no");
-        flags.or("skip", "one");
-        flags.or("skip", "two");
-        assert_eq!(words(&flags), "--b=2 --a=x=y --c= --skip=one|two");
-        assert_eq!(Flags::read("").expect("fine"), Flags::default());
+        flags.add_pattern("skip", "one");
+        flags.add_pattern("skip", "two");
+
+        assert_eq!(
+            flags.arguments().join(" "),
+            "--b=2 --a=x=y --c= --skip=one|two"
+        );
+        assert_eq!(Flags::parse("").expect("fine"), Flags::default());
     }
 
     #[test]
     fn what_is_no_flag_with_a_value_is_named() {
         for text in ["--v", "-v=1", "x", "--=1", "--a=1 b"] {
-            let why = Flags::read(text).expect_err(text).to_string();
-            assert!(why.contains("--NAME=VALUE"), "{why}");
+            let error = Flags::parse(text).expect_err(text).to_string();
+            assert!(error.contains("--NAME=VALUE"), "{error}");
         }
     }
 }

@@ -2,5 +2,6 @@
 
 mod command;
 mod flags;
+mod programs;
 
-pub(crate) use command::{E2eArgs, E2eKubeadmArgs, kubeadm, kubernetes};
+pub(crate) use command::{E2eArgs, E2eKubeadmArgs, run_kubeadm_suite, run_kubernetes_suite};

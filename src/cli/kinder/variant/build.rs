@@ -4,35 +4,42 @@ use std::str::FromStr;
 
 use clap::Args;
 
-use crate::cli::{Ended, Exit, InvokedAs, Signals, stderr};
-use crate::image;
+use crate::cli::{CommandResult, Exit, InvokedAs, Signals, stderr};
+use crate::engine::Runtime;
 use crate::image::lookup::local_images::reference;
-use crate::image::{CopiedPath, ImageError, ImageProvider, Origin, VariantRequest};
+use crate::image::{self, Built, CopiedPath, ImageError, ImageProvider, Origin, VariantRequest};
 use crate::sys::env;
+use crate::sys::stop::Stop;
 
-const VARIANT: &str = "SOURCE has the same format as VERSION in `joinder get build-artifacts`. Everything else stays as in the base image.\n\nExamples:\n  joinder build node-image-variant --image joinder/node:up --with-upgrade-artifacts image:joinder/node:v1.37.2-etcd3.6.16\n  joinder build node-image-variant --image joinder/node:mine --with-kubeadm ./_output/bin/kubeadm --with-path ./files:/kinder/files";
-/// kinder's default images.
-const KINDS: [&str; 2] = ["kindest/node:latest", "kindest/base:latest"];
-const IMAGE: &str = "joinder/node:variant";
+const AFTER_HELP: &str = "SOURCE has the same format as VERSION in `joinder get build-artifacts`. Everything else stays as in the base image.\n\nExamples:\n  joinder build node-image-variant --image joinder/node:up --with-upgrade-artifacts image:joinder/node:v1.37.2-etcd3.6.16\n  joinder build node-image-variant --image joinder/node:mine --with-kubeadm ./_output/bin/kubeadm --with-path ./files:/kinder/files";
 
-/// A source; empty text means none, as in kinder's flags.
+const DEFAULT_IMAGE: &str = "joinder/node:variant";
+const KINDER_DEFAULT_IMAGE: &str = "kindest/node:latest";
+const KINDER_DEFAULT_BASE_IMAGE: &str = "kindest/base:latest";
+
+/// Empty text means no source, as in kinder's flags.
 #[derive(Clone, Debug)]
-struct Given(Option<Origin>);
+struct OptionalSource(Option<Origin>);
 
-impl FromStr for Given {
-    type Err = String;
+impl OptionalSource {
+    fn into_source(self) -> Option<Origin> {
+        self.0
+    }
+}
+
+impl FromStr for OptionalSource {
+    type Err = <Origin as FromStr>::Err;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if text.is_empty() {
-            Ok(Self(None))
-        } else {
-            text.parse().map(Some).map(Self)
+            return Ok(Self(None));
         }
+        Ok(Self(Some(text.parse()?)))
     }
 }
 
 #[derive(Debug, Args)]
-#[command(after_help = VARIANT)]
+#[command(after_help = AFTER_HELP)]
 pub(crate) struct VariantArgs {
     /// Name of the image [default: joinder/node:variant; kindest/node:latest if called as kinder]
     #[arg(long)]
@@ -42,19 +49,19 @@ pub(crate) struct VariantArgs {
     base_image: Option<String>,
     /// Binaries, images and version of the release that nodes start with
     #[arg(long, value_name = "SOURCE")]
-    with_init_artifacts: Option<Given>,
+    with_init_artifacts: Option<OptionalSource>,
     /// Binaries, images and version of another release, stored in /kinder/upgrade for `joinder do kubeadm-upgrade`
     #[arg(long, value_name = "SOURCE")]
-    with_upgrade_artifacts: Option<Given>,
+    with_upgrade_artifacts: Option<OptionalSource>,
     /// Replace kubeadm
     #[arg(long, value_name = "SOURCE")]
-    with_kubeadm: Option<Given>,
+    with_kubeadm: Option<OptionalSource>,
     /// Replace the kubelet
     #[arg(long, value_name = "SOURCE")]
-    with_kubelet: Option<Given>,
+    with_kubelet: Option<OptionalSource>,
     /// Additional images: those of a release, an image archive, or a folder with archives; can be repeated or separated by commas
     #[arg(long, value_name = "SOURCE", value_delimiter = ',')]
-    with_images: Vec<Given>,
+    with_images: Vec<OptionalSource>,
     /// Accepted for kinder's sake, without effect: archives cannot overwrite each other here
     #[arg(long, value_name = "PREFIX")]
     image_name_prefix: Option<String>,
@@ -66,48 +73,65 @@ pub(crate) struct VariantArgs {
     with_path: Vec<CopiedPath>,
 }
 
-pub(crate) async fn build(args: VariantArgs, called: InvokedAs) -> Ended {
+pub(crate) async fn build_variant(args: VariantArgs, invoked_as: InvokedAs) -> CommandResult {
     let signals = Signals::listen();
-    let runtime = signals.runtime().await?;
-    let built = async {
-        let base = match (args.base_image, called) {
-            (Some(base), _) => base,
-            (None, InvokedAs::Kinder) => KINDS[1].to_owned(),
-            (None, InvokedAs::Joinder) => {
-                let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &stderr::say)?;
-                reference(&provider.node_image(None, None).await?).to_owned()
-            }
-        };
-        let image = if called.is_kinder() { KINDS[0] } else { IMAGE };
-        let origin = |given: Option<Given>| given.and_then(|given| given.0);
-        let request = VariantRequest {
-            image: args.image.unwrap_or_else(|| image.to_owned()),
-            base,
-            init: origin(args.with_init_artifacts),
-            upgrade: origin(args.with_upgrade_artifacts),
-            kubeadm: origin(args.with_kubeadm),
-            kubelet: origin(args.with_kubelet),
-            images: args
-                .with_images
-                .into_iter()
-                .filter_map(|given| given.0)
-                .collect(),
-            additional: args.with_kubeadm_additional_images,
-            paths: args.with_path,
-        };
-        image::build_variant(
-            &request,
-            runtime.as_ref(),
-            &env::cache_dir(),
-            &signals.stop,
-            &stderr::say,
-        )
-        .await
+    let runtime = signals.connect_runtime().await?;
+
+    let image = match build_image(args, invoked_as, runtime.as_ref(), &signals.stop).await {
+        Err(error @ ImageError::Version { .. }) => return Err(Exit::BadCommandLine.because(error)),
+        result => signals.apply_to_result(result)?,
     };
-    let built = match built.await {
-        Err(e @ ImageError::Version { .. }) => return Err(Exit::BadCommandLine.because(e)),
-        built => signals.end(built)?,
+    stderr::print(&format!("{} is built", image.name));
+    Ok(stderr::report_leftovers(&image.left))
+}
+
+async fn build_image(
+    args: VariantArgs,
+    invoked_as: InvokedAs,
+    runtime: &dyn Runtime,
+    stop: &Stop,
+) -> Result<Built, ImageError> {
+    let base = match args.base_image {
+        Some(base) => base,
+        None => default_base_image(invoked_as, runtime, stop).await?,
     };
-    stderr::say(&format!("{} is built", built.name));
-    Ok(stderr::after_removal(&built.left))
+    let default_name = match invoked_as {
+        InvokedAs::Joinder => DEFAULT_IMAGE,
+        InvokedAs::Kinder => KINDER_DEFAULT_IMAGE,
+    };
+
+    let request = VariantRequest {
+        image: args.image.unwrap_or_else(|| default_name.to_owned()),
+        base,
+        init: args
+            .with_init_artifacts
+            .and_then(OptionalSource::into_source),
+        upgrade: args
+            .with_upgrade_artifacts
+            .and_then(OptionalSource::into_source),
+        kubeadm: args.with_kubeadm.and_then(OptionalSource::into_source),
+        kubelet: args.with_kubelet.and_then(OptionalSource::into_source),
+        images: args
+            .with_images
+            .into_iter()
+            .filter_map(OptionalSource::into_source)
+            .collect(),
+        additional: args.with_kubeadm_additional_images,
+        paths: args.with_path,
+    };
+    image::build_variant(&request, runtime, &env::cache_dir(), stop, &stderr::print).await
+}
+
+async fn default_base_image(
+    invoked_as: InvokedAs,
+    runtime: &dyn Runtime,
+    stop: &Stop,
+) -> Result<String, ImageError> {
+    if invoked_as.is_kinder() {
+        return Ok(KINDER_DEFAULT_BASE_IMAGE.to_owned());
+    }
+
+    let provider = ImageProvider::new(runtime, stop, &stderr::print)?;
+    let image = provider.node_image(None, None).await?;
+    Ok(reference(&image).to_owned())
 }

@@ -3,5 +3,5 @@
 mod artifacts;
 mod build;
 
-pub(crate) use artifacts::{FilesArgs, artifacts};
-pub(crate) use build::{VariantArgs, build};
+pub(crate) use artifacts::{ArtifactsArgs, get_artifacts};
+pub(crate) use build::{VariantArgs, build_variant};

@@ -1,0 +1,39 @@
+//! Connections to the container engine and to a cluster's nodes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use crate::cluster::{self, Cluster};
+use crate::engine::docker::DockerEngine;
+use crate::engine::timeouts::{Deadline, SHORT, limited};
+use crate::engine::{Runtime, RuntimeError};
+use crate::runner::ConnectedEngine;
+
+/// Time limit for finding a cluster's nodes and connecting to their agents.
+const ATTACH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Connects to the engine. Every call has a time limit, also this one.
+pub(super) async fn connect_runtime() -> Result<Arc<dyn Runtime>, RuntimeError> {
+    let docker = limited(
+        SHORT,
+        "reach",
+        "the container engine",
+        DockerEngine::connect(),
+    )
+    .await?;
+    Ok(Arc::new(Deadline::new(Arc::new(docker))))
+}
+
+/// Connects to the engine, and asks it for its description.
+pub(super) async fn connect_engine() -> Result<ConnectedEngine, RuntimeError> {
+    let runtime = connect_runtime().await?;
+    let info = runtime.engine().await?;
+    Ok(ConnectedEngine { runtime, info })
+}
+
+pub(super) async fn attach_cluster(
+    runtime: &Arc<dyn Runtime>,
+    name: &str,
+) -> anyhow::Result<Cluster> {
+    Ok(cluster::attach(runtime, name, ATTACH_TIMEOUT).await?)
+}

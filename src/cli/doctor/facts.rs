@@ -1,0 +1,47 @@
+//! What is known about the engine and its machine.
+
+use crate::engine::Engine;
+use crate::engine::docker::Endpoint;
+use crate::image::lookup::local_images::NodeImage;
+
+/// `None` means unknown.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Facts {
+    /// Number of nodes that the cluster will have.
+    pub(super) nodes: u64,
+    pub(super) engine: Option<Engine>,
+    /// The message that says why the engine cannot be reached.
+    pub(super) engine_error: Option<String>,
+    /// The engine's address, and why it was chosen.
+    pub(super) endpoint: Option<Endpoint>,
+    /// The release of the kernel that joinder runs on.
+    pub(super) local_kernel: Option<String>,
+    /// Is joinder linked dynamically?
+    pub(super) is_dynamic: bool,
+    /// The capabilities of the engine's process, as the kernel's bit set.
+    pub(super) capabilities: Option<u64>,
+    /// `fs.inotify.max_user_instances`.
+    pub(super) inotify_limit: Option<u64>,
+    /// How many of them the engine's user has, at least.
+    pub(super) inotify_in_use: u64,
+    /// `fs.inotify.max_user_watches`.
+    pub(super) inotify_watches: Option<u64>,
+    /// `fs.file-max` minus the open files.
+    pub(super) files_left: Option<u64>,
+    pub(super) joinder_file_limit: Option<u64>,
+    /// Containers inherit it.
+    pub(super) engine_file_limit: Option<u64>,
+    /// In bytes, where the engine stores its data.
+    pub(super) free_disk: Option<u64>,
+    /// In bytes.
+    pub(super) available_memory: Option<u64>,
+    pub(super) free_subnets: Option<usize>,
+    /// The names of the proxy variables that are set.
+    pub(super) proxy_variables: Vec<&'static str>,
+    /// `NO_PROXY` or `no_proxy`.
+    pub(super) no_proxy: String,
+    /// Does `/dev/kmsg` exist?
+    pub(super) has_kmsg: Option<bool>,
+    /// The default node image, or the message that says why it is missing.
+    pub(super) image: Option<Result<NodeImage, String>>,
+}

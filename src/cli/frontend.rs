@@ -1,0 +1,29 @@
+//! What the command line provides to a run: standard error, and the checks of `joinder doctor`.
+
+use async_trait::async_trait;
+
+use super::{doctor, stderr};
+use crate::cluster::Topology;
+use crate::engine::{Engine, Runtime};
+use crate::runner::{Frontend, PreflightError};
+
+pub(super) struct CliFrontend;
+
+#[async_trait]
+impl Frontend for CliFrontend {
+    fn show_message(&self, text: &str) {
+        stderr::print(text);
+    }
+
+    async fn preflight(
+        &self,
+        runtime: &dyn Runtime,
+        topology: &Topology,
+    ) -> Result<(), PreflightError> {
+        Ok(doctor::preflight(runtime, topology).await?)
+    }
+
+    fn capacity_warning(&self, engine: &Engine, node_count: usize) -> Option<String> {
+        doctor::inotify_warning(engine, node_count)
+    }
+}

@@ -1,0 +1,192 @@
+//! Finds, builds and runs programs in Kubernetes' sources.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use anyhow::anyhow;
+
+use crate::cli::{EnvironmentError, Exit, Failure, stderr, stdout};
+use crate::image::{arch, executable};
+use crate::report::harmless;
+use crate::sys::process::{self, End, Pipe, Program};
+use crate::sys::secret::mask;
+use crate::sys::stop::Stop;
+use crate::sys::{env, shell};
+
+/// Time for ginkgo to end its suites cleanly.
+const GRACE_PERIOD: Duration = Duration::from_secs(30);
+
+/// Kubernetes' sources in Go's default place.
+pub(super) async fn find_kubernetes_sources(stop: &Stop) -> Result<PathBuf, EnvironmentError> {
+    let go_path = match env::var("GOPATH") {
+        Some(go_path) if !go_path.is_empty() => go_path,
+        _ => ask_go_for_gopath(stop).await,
+    };
+
+    for workspace in go_path.split(':').filter(|path| !path.is_empty()) {
+        let sources = Path::new(workspace).join("src/k8s.io/kubernetes");
+        if sources.is_dir() {
+            return Ok(sources);
+        }
+    }
+    let message = "Kubernetes' sources are not in $GOPATH/src/k8s.io/kubernetes; set --kube-root to their folder, or to that of a release's unpacked test archive";
+    Err(EnvironmentError(message.into()))
+}
+
+/// Empty if Go is not installed.
+async fn ask_go_for_gopath(stop: &Stop) -> String {
+    let program = Program {
+        program: "go".into(),
+        args: vec!["env".into(), "GOPATH".into()],
+        ..Program::default()
+    };
+
+    let mut output = String::new();
+    process::run(&program, GRACE_PERIOD, stop, |pipe, line, _continues| {
+        if pipe == Pipe::Out {
+            output += &line;
+        }
+    })
+    .await;
+    output
+}
+
+/// Kubernetes' sources, or the unpacked test archive of a release.
+pub(super) struct KubeRoot<'a> {
+    pub(super) path: PathBuf,
+    /// Commands are only printed.
+    pub(super) dry_run: bool,
+    pub(super) stop: &'a Stop,
+}
+
+impl KubeRoot<'_> {
+    /// The path of the program of a target in Kubernetes' Makefile. It is built if it is missing.
+    pub(super) async fn provide_program(&self, make_target: &str) -> Result<String, Failure> {
+        let name = make_target.rsplit('/').next().unwrap_or(make_target);
+        let root = self.path.display().to_string();
+
+        if find_newest_program(name, &self.path).is_none() {
+            if !self.path.join("Makefile").is_file() {
+                return Err(EnvironmentError(format!(
+                    "no {name} below {root}, and no Makefile to build it"
+                ))
+                .into());
+            }
+            let make = [
+                "make".to_owned(),
+                "-C".to_owned(),
+                root.clone(),
+                format!("WHAT={make_target}"),
+            ];
+            self.run(&make).await?;
+        }
+
+        match find_newest_program(name, &self.path) {
+            Some(path) => Ok(path.display().to_string()),
+            None if self.dry_run => Ok(name.to_owned()),
+            None => Err(EnvironmentError(format!("make did not build {name} below {root}")).into()),
+        }
+    }
+
+    /// Runs a program with visible output, or prints its command.
+    pub(super) async fn run(&self, argv: &[String]) -> Result<(), Failure> {
+        let command_line = shell::line(argv);
+        if self.dry_run {
+            stdout::print_text(&format!("{command_line}\n"))?;
+            return Ok(());
+        }
+
+        stderr::print(&format!("$ {command_line}"));
+        let name = &argv[0];
+        let program = Program {
+            program: name.clone(),
+            args: argv[1..].to_vec(),
+            ..Program::default()
+        };
+        let result = process::run(
+            &program,
+            GRACE_PERIOD,
+            self.stop,
+            |pipe, line, continues| forward_line(pipe, &line, continues),
+        )
+        .await;
+        if !result.leaked.is_empty() {
+            stderr::warn(format!(
+                "{name} left processes running, which joinder killed: {}",
+                result.leaked.join(", ")
+            ));
+        }
+
+        let exit = match result.end {
+            End::Exited(0) => return Ok(()),
+            End::NotStarted(_) => Exit::BadEnvironment,
+            _ => Exit::Failed,
+        };
+        Err(exit.because(anyhow!("{name}: {}", result.end)))
+    }
+}
+
+fn forward_line(pipe: Pipe, line: &str, continues: bool) {
+    let line_end = if continues { "" } else { "\n" };
+    let text = format!("{line}{line_end}");
+    // the tests continue even if nobody reads their output
+    let _ = stdout::forward(pipe, harmless(&mask(&text)).as_bytes());
+}
+
+fn find_newest_program(name: &str, root: &Path) -> Option<PathBuf> {
+    let platform_folder = format!("platforms/linux/{}", arch());
+    let folders = [
+        "_output/bin",
+        "_output/dockerized/bin",
+        "_output/dockerized/go/bin",
+        "_output/local/bin",
+        "_output/local/bin/go",
+        &platform_folder,
+        // the layout of a release's test archive
+        "test/bin",
+        "",
+    ];
+
+    folders
+        .into_iter()
+        .map(|folder| root.join(folder).join(name))
+        .filter(|path| executable(path))
+        .max_by_key(|path| modification_time(path))
+}
+
+fn modification_time(path: &Path) -> Option<SystemTime> {
+    path.metadata().ok()?.modified().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs::{self, File, Permissions};
+    use std::os::unix::fs::PermissionsExt;
+    use std::time::UNIX_EPOCH;
+
+    use super::*;
+
+    #[test]
+    fn the_newest_executable_counts_wherever_it_is() {
+        let root = tempfile::tempdir().expect("a folder");
+        let root = root.path();
+        assert_eq!(find_newest_program("ginkgo", root), None);
+
+        let folders = ["_output/local/bin", "test/bin", "", "_output/bin"];
+        for (hours, folder) in (0..).zip(folders) {
+            let path = root.join(folder).join("ginkgo");
+            fs::create_dir_all(root.join(folder)).expect("made");
+            let file = File::create(&path).expect("made");
+            file.set_modified(UNIX_EPOCH + Duration::from_hours(hours))
+                .expect("aged");
+            assert_ne!(
+                find_newest_program("ginkgo", root).as_ref(),
+                Some(&path),
+                "it cannot be run"
+            );
+
+            fs::set_permissions(&path, Permissions::from_mode(0o755)).expect("made executable");
+            assert_eq!(find_newest_program("ginkgo", root), Some(path));
+        }
+    }
+}

@@ -1,0 +1,316 @@
+//! `joinder qualify`: its flags, and the order of its work.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{anyhow, bail};
+use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
+use semver::Version;
+use serde_json::json;
+
+use super::arg_parsers::{Partition, parse_duration};
+use super::args::{CountAs, OutputArgs};
+use super::stdout::Printout;
+use super::{CommandResult, Exit, Failure, OutputFormat, Signals, doctor, stderr, stdout};
+use crate::image::ImageProvider;
+use crate::qualify::{
+    self, Candidate, Comparison, ComparisonFolder, Finding, ImagePair, Page, RoundRunner, Side,
+    Test, VersionPair, next_round,
+};
+use crate::runner::ARTIFACTS_ROOT;
+use crate::workflow::Span;
+
+const AFTER_HELP: &str = "\
+Runs the most valuable tests first: joins, known bugs, the upgrade from the old version, faults, recovery. Each release gets the etcd that its \
+kubeadm installs. If you call it again, it continues where it stopped. docs/guides/qualify.md explains the page.
+
+Exit codes: 0 no new problem in the tests that have run, 100 a new problem, 102 no test has finished, a failure is not compared yet, a ledger \
+is damaged, or with --merge a test has no result.
+
+Examples:
+  joinder qualify v1.37.3 --against v1.36.3
+  joinder qualify v1.37.3 --image my/node:fix --against v1.37.3
+  joinder qualify v1.37.3 --against v1.36.3 --partition 1/4 --budget 30m
+  joinder qualify v1.37.3 --against v1.36.3 --merge part-*/rounds.jsonl
+  joinder qualify --list";
+
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub(super) struct QualifyArgs {
+    /// The version of Kubernetes in question
+    #[arg(value_name = "VERSION", value_parser = parse_version, required_unless_present = "list", requires = "against")]
+    new: Option<Version>,
+    /// The version that it is compared with
+    #[arg(long, value_name = "VERSION", value_parser = parse_version, required_unless_present = "list", requires = "new")]
+    against: Option<Version>,
+    /// Test this node image, which has the version in question [default: the release]
+    #[arg(long, value_parser = NonEmptyStringValueParser::new())]
+    image: Option<String>,
+    /// Compare with this node image, which has the version of --against [default: the release]
+    #[arg(long, value_name = "IMAGE", value_parser = NonEmptyStringValueParser::new())]
+    against_image: Option<String>,
+    /// Start no more tests after this time
+    #[arg(long, value_name = "TIME", default_value = "2h", value_parser = parse_duration)]
+    budget: Span,
+    /// Run only this part of the tests, as in 2/6, to share them between machines
+    #[arg(long, value_name = "PART/PARTS")]
+    partition: Option<Partition>,
+    /// Folder for the page, the ledger and the logs [default: ./_artifacts/qualify-VERSION, or qualify-VERSION-custom with an image]
+    #[arg(long, value_name = "DIR")]
+    artifacts: Option<PathBuf>,
+    /// Run nothing, and print the page of these ledgers, which other machines have written
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = ["budget", "partition", "artifacts", "dry_run", "list"])]
+    merge: Vec<PathBuf>,
+    /// What an inconclusive or incomplete comparison counts as [default: exit code 102, but 0 if it is only incomplete and not merged]
+    #[arg(long, value_name = "RESULT")]
+    inconclusive: Option<CountAs>,
+    /// Print what would be compared and which tests have a result, and touch nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// List the tests, the most valuable first, and touch nothing
+    #[arg(long, conflicts_with = "dry_run")]
+    list: bool,
+    /// Output format of the list [default: a table on a terminal, else names]
+    #[arg(long, short, requires = "list")]
+    output: Option<OutputFormat>,
+}
+
+fn parse_version(text: &str) -> anyhow::Result<Version> {
+    match Version::parse(text.trim_start_matches('v')) {
+        Ok(version) => Ok(version),
+        Err(_) => bail!("write a whole version, as in v1.37.3"),
+    }
+}
+
+impl QualifyArgs {
+    /// `None` only with `--list`.
+    fn versions(&self) -> Option<VersionPair<'_>> {
+        Some(VersionPair {
+            new: self.new.as_ref()?,
+            old: self.against.as_ref()?,
+        })
+    }
+
+    fn names_an_image(&self) -> bool {
+        self.image.is_some() || self.against_image.is_some()
+    }
+
+    fn folder(&self, new_version: &Version) -> ComparisonFolder {
+        if let Some(path) = &self.artifacts {
+            return ComparisonFolder::new(path.clone());
+        }
+        let suffix = if self.names_an_image() { "-custom" } else { "" };
+        ComparisonFolder::new(
+            Path::new(ARTIFACTS_ROOT).join(format!("qualify-v{new_version}{suffix}")),
+        )
+    }
+}
+
+pub(super) async fn qualify(args: &QualifyArgs) -> CommandResult {
+    let mut tests = qualify::load_tests(args.versions())?;
+    if let Some(partition) = args.partition {
+        tests = partition.select(tests);
+    }
+    let versions = match args.versions() {
+        Some(versions) if !args.list => versions,
+        _ => {
+            return list_tests(
+                &tests,
+                OutputArgs {
+                    output: args.output,
+                }
+                .format(false),
+            );
+        }
+    };
+
+    let mut comparison = new_comparison(args, versions, tests)?;
+    if !args.merge.is_empty() {
+        return print_merged_page(args, comparison);
+    }
+
+    let folder = args.folder(versions.new);
+    let warnings = folder.read_rounds(&mut comparison)?;
+    if args.dry_run {
+        stderr::warn_each(&warnings);
+        return stdout::print_text(&describe_remaining_work(&comparison, &folder, args.budget));
+    }
+    run_missing_tests(args, comparison, &folder).await
+}
+
+fn list_tests(tests: &[Test], format: OutputFormat) -> CommandResult {
+    let rows = tests
+        .iter()
+        .map(|test| [test.name(), test.summary.clone()])
+        .collect();
+    let data = tests
+        .iter()
+        .map(|test| json!({"workflow": test.workflow, "case": test.case, "summary": test.summary}))
+        .collect();
+
+    Printout::table(["TEST", "SUMMARY"], rows, data).print(format)
+}
+
+fn new_comparison(
+    args: &QualifyArgs,
+    versions: VersionPair<'_>,
+    tests: Vec<Test>,
+) -> Result<Comparison, Failure> {
+    let new = Candidate {
+        version: format!("v{}", versions.new),
+        image: args.image.clone(),
+    };
+    let old = Candidate {
+        version: format!("v{}", versions.old),
+        image: args.against_image.clone(),
+    };
+
+    if new == old {
+        let error = anyhow!(
+            "both versions are {}; name an older one with --against, or your own build with --image",
+            new.label()
+        );
+        return Err(Exit::BadCommandLine.because(error));
+    }
+    Ok(Comparison::new(new, old, tests))
+}
+
+fn print_merged_page(args: &QualifyArgs, mut comparison: Comparison) -> CommandResult {
+    let warnings = comparison.read_ledgers(&args.merge)?;
+    stderr::warn_each(&warnings);
+
+    let page = Page::render(&comparison);
+    stdout::print_document(&page.markdown)?;
+    Ok(exit_code(
+        page.finding,
+        args.inconclusive,
+        Exit::Inconclusive,
+    ))
+}
+
+/// Runs the tests that have no result in the folder yet.
+async fn run_missing_tests(
+    args: &QualifyArgs,
+    mut comparison: Comparison,
+    folder: &ComparisonFolder,
+) -> CommandResult {
+    let signals = Signals::listen();
+    // a named image may have been built again
+    let has_work = next_round(&comparison, &[]).is_some() || args.names_an_image();
+    let images = if has_work {
+        Some(provide_images(&mut comparison, &signals).await?)
+    } else {
+        None
+    };
+
+    let _lock = signals.apply_to_result(folder.lock(&signals.stop, stderr::print).await)?;
+    let warnings = folder.read_rounds(&mut comparison)?;
+    stderr::warn_each(&warnings);
+
+    if let Some(images) = &images {
+        let runner = RoundRunner {
+            images,
+            folder,
+            stop: &signals.stop,
+            show_message: &stderr::print,
+        };
+        runner
+            .run_missing_rounds(&mut comparison, args.budget.0)
+            .await?;
+    }
+
+    let finding = folder.write_page(&comparison)?;
+    stderr::print(&format!(
+        "the result is in {}",
+        folder.page_path().display()
+    ));
+    // an incomplete comparison passes, because the user has limited the tests with the budget
+    let exit = exit_code(finding, args.inconclusive, Exit::Passed);
+    Ok(signals.apply_to_exit(exit))
+}
+
+/// Checks the machine, gets both images, and lets only their rounds count.
+async fn provide_images(
+    comparison: &mut Comparison,
+    signals: &Signals,
+) -> Result<ImagePair, Failure> {
+    let runtime = signals.connect_runtime().await?;
+    if let Some(topology) = qualify::largest_cluster()? {
+        doctor::preflight(runtime.as_ref(), &topology).await?;
+    }
+
+    let provider = ImageProvider::new(runtime.as_ref(), &signals.stop, &stderr::print)?;
+    let images = signals.apply_to_result(ImagePair::provide(comparison, &provider).await)?;
+    for side in Side::BOTH {
+        comparison.use_image(side, images.get(side));
+    }
+    Ok(images)
+}
+
+/// The text of `--dry-run`.
+fn describe_remaining_work(
+    comparison: &Comparison,
+    folder: &ComparisonFolder,
+    budget: Span,
+) -> String {
+    let mut text = String::new();
+    let _ = writeln!(
+        text,
+        "new:    {}",
+        describe_candidate(comparison, Side::New)
+    );
+    let _ = writeln!(
+        text,
+        "old:    {}",
+        describe_candidate(comparison, Side::Old)
+    );
+    let _ = writeln!(text, "folder: {}", folder.path().display());
+    let _ = writeln!(text, "budget: {budget}");
+    let _ = writeln!(text, "next:   {}\n", describe_next_round(comparison));
+
+    let rows = comparison.tests().iter().map(|test| {
+        [
+            test.name(),
+            comparison.describe_result(test, Side::New),
+            comparison.describe_result(test, Side::Old),
+        ]
+    });
+    text + &stdout::format_table(["TEST", "NEW", "OLD"], rows.collect())
+}
+
+fn describe_candidate(comparison: &Comparison, side: Side) -> String {
+    let Candidate { version, image } = comparison.candidate(side);
+    match (image, comparison.etcd_version(side)) {
+        (Some(image), _) => format!("{version} in the image {image}"),
+        (None, Some(etcd)) => format!("{version} with etcd {etcd}, as in the ledger"),
+        (None, None) => format!("{version} with the etcd that its kubeadm installs"),
+    }
+}
+
+fn describe_next_round(comparison: &Comparison) -> String {
+    let Some(round) = next_round(comparison, &[]) else {
+        return "nothing is left to run".to_owned();
+    };
+    let test = comparison.test(round.test_index);
+    format!(
+        "{} with {}",
+        test.name(),
+        comparison.candidate(round.side).label()
+    )
+}
+
+/// `if_incomplete` is the default for a comparison in which some tests have no result.
+fn exit_code(finding: Finding, inconclusive: Option<CountAs>, if_incomplete: Exit) -> Exit {
+    let default = match finding {
+        Finding::Worse => return Exit::Failed,
+        Finding::NoNewProblem => return Exit::Passed,
+        Finding::Incomplete => if_incomplete,
+        Finding::Unknown => Exit::Inconclusive,
+    };
+    match inconclusive {
+        Some(CountAs::Fail) => Exit::Failed,
+        Some(CountAs::Pass) => Exit::Passed,
+        None => default,
+    }
+}

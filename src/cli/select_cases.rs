@@ -1,0 +1,84 @@
+//! `--case` and `--partition`: which cases of the given files run.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use super::UsageError;
+use super::args::SelectArgs;
+use crate::plan::{Plan, Request};
+use crate::runner::{WorkflowFile, load_workflows, suggest_name};
+
+pub(super) fn load_selected_cases(
+    paths: &[PathBuf],
+    request: &Request,
+    selection: &SelectArgs,
+) -> anyhow::Result<Vec<Plan>> {
+    let files = load_workflows(paths, request)?;
+
+    let known_values = matrix_values(&files);
+    for choice in &selection.cases {
+        for (axis, value) in choice.pairs(&known_values) {
+            check_matrix_value(axis, value, &files)?;
+        }
+    }
+
+    let plans: Vec<Plan> = files
+        .into_iter()
+        .flat_map(|file| file.contents.plans)
+        .collect();
+    if plans.is_empty() {
+        let choices: Vec<String> = selection.cases.iter().map(ToString::to_string).collect();
+        let message = format!("no case matches --case '{}'", choices.join("' --case '"));
+        return Err(UsageError(message).into());
+    }
+
+    match selection.partition {
+        Some(partition) => Ok(partition.select(plans)),
+        None => Ok(plans),
+    }
+}
+
+/// Each axis of any file with each of its values.
+fn matrix_values(files: &[WorkflowFile]) -> Vec<(&str, &str)> {
+    let mut pairs = Vec::new();
+    for (axis, values) in files.iter().flat_map(|file| &file.contents.axes) {
+        for value in values {
+            pairs.push((axis.as_str(), value.as_str()));
+        }
+    }
+    pairs
+}
+
+fn check_matrix_value(axis: &str, value: &str, files: &[WorkflowFile]) -> Result<(), UsageError> {
+    let known_values: BTreeSet<&str> = files
+        .iter()
+        .filter_map(|file| file.contents.axes.get(axis))
+        .flatten()
+        .map(String::as_str)
+        .collect();
+    if known_values.contains(value) {
+        return Ok(());
+    }
+
+    let message = if !known_values.is_empty() {
+        let known_values: Vec<&str> = known_values.into_iter().collect();
+        format!(
+            "--case {axis}={value}: {axis} can be {}",
+            known_values.join(", ")
+        )
+    } else if value.is_empty() {
+        format!("--case: {axis:?} is not AXIS=VALUE; for several values of one axis, repeat --case")
+    } else {
+        let hint = suggest_name(axis, &axis_names(files));
+        format!("--case {axis}={value}: no matrix has the axis {axis:?}{hint}")
+    };
+    Err(UsageError(message))
+}
+
+fn axis_names(files: &[WorkflowFile]) -> BTreeSet<&str> {
+    files
+        .iter()
+        .flat_map(|file| file.contents.axes.keys())
+        .map(String::as_str)
+        .collect()
+}

@@ -1,0 +1,172 @@
+//! The nodes that `joinder exec` and `joinder cp` are asked for.
+
+use std::sync::Arc;
+
+use anyhow::bail;
+
+use super::arg_parsers::inline_help;
+use super::{EnvironmentError, UsageError};
+use crate::cluster::node::{Node, Role};
+use crate::cluster::{self, Absent, Cluster, Found};
+use crate::workflow::{Pick, Selector};
+
+pub(super) struct SelectedNodes {
+    pub(super) running: Vec<Arc<Node>>,
+    pub(super) absent: Vec<Absent>,
+}
+
+/// The name of the container of `@lb` or `@etcd`, which runs no agent; `None` for any other selector.
+pub(super) fn select_container_without_agent(
+    cluster: &Found,
+    selector: &str,
+) -> Result<Option<String>, EnvironmentError> {
+    let (container, role) = match selector.to_ascii_lowercase().as_str() {
+        "@lb" => (&cluster.load_balancer, "load balancer"),
+        "@etcd" => (&cluster.external_etcd, "external etcd"),
+        _ => return Ok(None),
+    };
+
+    match container {
+        Some(container) => Ok(Some(container.name.clone())),
+        None => Err(EnvironmentError(format!(
+            "cluster {:?} has no {role}",
+            cluster.name
+        ))),
+    }
+}
+
+/// Nodes by the names of workflows (`secondaries`, `cp2`, `leader`) or of kinder (`@cp*`, `@w1`), or by full name; several with commas.
+pub(super) async fn select_nodes(
+    cluster: &Cluster,
+    selector: &str,
+) -> anyhow::Result<SelectedNodes> {
+    let matcher = NodeMatcher {
+        terms: parse_selector(cluster, selector)?,
+        first_index: first_member_index(cluster),
+    };
+    let etcd_terms = matcher
+        .terms
+        .iter()
+        .filter(|term| term.depends_on_etcd())
+        .cloned()
+        .collect();
+    let selected_by_etcd = cluster::select(cluster, &Selector(etcd_terms), true).await?;
+
+    let mut running = cluster.nodes.clone();
+    running.retain(|node| {
+        matcher.matches(&node.name, node.role, node.index)
+            || selected_by_etcd
+                .iter()
+                .any(|selected| selected.name == node.name)
+    });
+    let mut absent = cluster.absent.clone();
+    absent.retain(|node| matcher.matches(&node.name, node.role, node.index));
+
+    if running.is_empty() && absent.is_empty() {
+        let names: Vec<&str> = cluster
+            .nodes
+            .iter()
+            .map(|node| node.name.as_str())
+            .collect();
+        bail!(EnvironmentError(format!(
+            "no running node {selector:?} in cluster {:?}; there are: {}",
+            cluster.name,
+            names.join(" ")
+        )));
+    }
+    Ok(SelectedNodes { running, absent })
+}
+
+/// Selects as far as that is possible without asking etcd.
+struct NodeMatcher {
+    terms: Vec<Pick>,
+    /// The index of the node that `first` means.
+    first_index: u8,
+}
+
+impl NodeMatcher {
+    fn matches(&self, name: &str, role: Role, index: u8) -> bool {
+        let is_first = index == self.first_index;
+        self.terms
+            .iter()
+            .any(|term| cluster::means(term, name, role, is_first) == Some(true))
+    }
+}
+
+/// A stopped node still counts as the first: selecting another one instead would be a surprise.
+fn first_member_index(cluster: &Cluster) -> u8 {
+    let running = cluster.with_member().map(|node| node.index);
+    let absent = cluster
+        .absent
+        .iter()
+        .filter(|node| node.role.has_member())
+        .map(|node| node.index);
+    running.chain(absent).min().unwrap_or(0)
+}
+
+/// An invalid word is an error: skipping it would run the command in fewer nodes than intended.
+fn parse_selector(cluster: &Cluster, selector: &str) -> Result<Vec<Pick>, UsageError> {
+    let mut terms = Vec::new();
+    for word in selector.split(',').map(str::trim) {
+        match find_node_name(cluster, word) {
+            Some(name) => terms.push(Pick::Name(name.clone())),
+            None => terms.push(parse_term(word)?),
+        }
+    }
+    Ok(terms)
+}
+
+/// The full name of a node. kinder's users omit the cluster's name.
+fn find_node_name<'a>(cluster: &'a Cluster, word: &str) -> Option<&'a String> {
+    let with_cluster_name = format!("{}-{word}", cluster.name);
+    let running = cluster.nodes.iter().map(|node| &node.name);
+    let absent = cluster.absent.iter().map(|node| &node.name);
+
+    running
+        .chain(absent)
+        .find(|name| *name == word || **name == with_cluster_name)
+}
+
+fn parse_term(word: &str) -> Result<Pick, UsageError> {
+    // kinder's names are not case-sensitive; joinder's own names may be written in the same way
+    let lowercase = word.to_ascii_lowercase();
+    let normalized: &str = match lowercase.strip_prefix('@') {
+        Some(joinder_name @ ("leader" | "followers" | "learner")) => joinder_name,
+        Some(_) => &lowercase,
+        None => word,
+    };
+    normalized
+        .parse::<Pick>()
+        .map_err(|error| UsageError(inline_help(&error)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse_terms(words: &str) -> Result<Vec<Pick>, UsageError> {
+        words.split(',').map(parse_term).collect()
+    }
+
+    #[test]
+    fn a_misspelt_word_of_a_list_is_an_error() {
+        assert_eq!(
+            parse_terms("cp1,worker2").expect("fine"),
+            [Pick::ControlPlane(1), Pick::Worker(2)]
+        );
+        assert_eq!(
+            parse_terms("@CP*,@W2,@cpN").expect("fine"),
+            [Pick::ControlPlanes, Pick::Worker(2), Pick::Secondaries]
+        );
+        assert_eq!(
+            parse_terms("@leader,learner").expect("fine"),
+            [Pick::Leader, Pick::Learner]
+        );
+
+        let error = parse_terms("cp1,wrker2").expect_err("no word").to_string();
+        assert!(
+            error.contains("\"wrker2\" is not a selector: use all"),
+            "{error}"
+        );
+    }
+}

@@ -1,0 +1,166 @@
+//! The tests of a comparison: which examples run, and in which order.
+
+use std::path::PathBuf;
+
+use semver::Version;
+
+use super::test::Test;
+use crate::cluster::Topology;
+use crate::plan::{Plan, Step};
+use crate::runner::{LoadError, WorkflowFile, base_request, load_workflows};
+
+/// The examples that run, the most valuable first.
+const TESTS: [&str; 30] = [
+    "join/parallel",
+    "bugs/promote-answer-lost",
+    "bugs/list-answer-lost",
+    "bugs/add-answer-lost",
+    "bugs/list-lost-in-promotion",
+    "bugs/rerun-on-voter",
+    "bugs/never-starts",
+    "bugs/learner-asked",
+    "lifecycle/upgrade",
+    "bugs/backup-under-load",
+    "bugs/etcd-rollback",
+    "bugs/rollback-loses-writes",
+    "faults/etcd-killed",
+    "faults/partition",
+    "faults/pause",
+    "faults/disk-full",
+    "faults/managers",
+    "faults/bandwidth",
+    "cluster/reset-and-rejoin",
+    "lifecycle/restore",
+    "lifecycle/power-off",
+    "lifecycle/member-lost",
+    "lifecycle/quorum-lost",
+    "lifecycle/certs-renewed",
+    "bugs/upgrade-with-one-down",
+    "join/five-parallel",
+    "bugs/orphan-learner",
+    "bugs/late-for-the-slot",
+    "bugs/reset-takes-quorum",
+    "bugs/killed-at-boundary",
+];
+/// The example that upgrades from the old version to the new one.
+const UPGRADE_TEST: &str = "lifecycle/upgrade";
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct VersionPair<'a> {
+    pub(crate) new: &'a Version,
+    pub(crate) old: &'a Version,
+}
+
+impl VersionPair<'_> {
+    /// kubeadm upgrades by one minor version at most.
+    fn allows_upgrade(self) -> bool {
+        let Self { new, old } = self;
+        new > old && new.major == old.major && new.minor - old.minor <= 1
+    }
+}
+
+/// All cases of all examples. Without `versions`, they can only be listed.
+pub(crate) fn load_tests(versions: Option<VersionPair<'_>>) -> Result<Vec<Test>, LoadError> {
+    let mut tests = Vec::new();
+    for file in load_examples()? {
+        for plan in &file.contents.plans {
+            let mut test = test_of_case(&file, plan);
+            if test.is_upgrade
+                && let Some(versions) = versions
+            {
+                if !versions.allows_upgrade() {
+                    continue;
+                }
+                test.case = format!("to=v{}", versions.new);
+                test.options = vec!["--var".to_owned(), test.case.clone()];
+            }
+            tests.push(test);
+        }
+    }
+    Ok(tests)
+}
+
+fn test_of_case(file: &WorkflowFile, plan: &Plan) -> Test {
+    let workflow = file.path.display().to_string();
+    let matrix_values: Vec<String> = plan
+        .choice
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    let options = if matrix_values.is_empty() {
+        Vec::new()
+    } else {
+        vec!["--case".to_owned(), matrix_values.join(",")]
+    };
+
+    Test {
+        is_upgrade: workflow == UPGRADE_TEST,
+        workflow,
+        case: matrix_values.join(" "),
+        summary: plan.summary.clone(),
+        options,
+        has_upgrade_step: plan
+            .tasks
+            .iter()
+            .any(|task| matches!(task.step, Step::Upgrade(_))),
+        takes_version: file.contents.vars.contains("kubernetes"),
+    }
+}
+
+/// The cluster with the most Kubernetes nodes of all tests.
+pub(crate) fn largest_cluster() -> Result<Option<Topology>, LoadError> {
+    let plans = load_examples()?
+        .into_iter()
+        .flat_map(|file| file.contents.plans);
+    let kubernetes_clusters = plans
+        .map(|plan| plan.topology)
+        .filter(|topology| topology.etcd.is_none());
+
+    Ok(kubernetes_clusters.max_by_key(|topology| topology.nodes.len()))
+}
+
+fn load_examples() -> Result<Vec<WorkflowFile>, LoadError> {
+    load_workflows(&TESTS.map(PathBuf::from), &base_request(&[]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn variables_in(arguments: &[String]) -> Vec<(String, String)> {
+        let mut variables = Vec::new();
+        for pair in arguments.windows(2).filter(|pair| pair[0] == "--var") {
+            let (name, value) = pair[1].split_once('=').expect("a pair");
+            variables.push((name.to_owned(), value.to_owned()));
+        }
+        variables
+    }
+
+    #[test]
+    fn each_upgrade_goes_to_the_version_and_the_image_that_are_tested() {
+        let versions = VersionPair {
+            new: &Version::new(1, 37, 9),
+            old: &Version::new(1, 36, 9),
+        };
+
+        let mut targets = Vec::new();
+        for test in load_tests(Some(versions)).expect("valid") {
+            let arguments = test.arguments("v1.37.9", "first", Some("target"));
+            let request = base_request(&variables_in(&arguments));
+            let files = load_workflows(&[test.workflow.into()], &request).expect("valid");
+
+            for task in &files[0].contents.plans[0].tasks {
+                if let Step::Upgrade(upgrade) = &task.step {
+                    assert!(
+                        arguments
+                            .windows(2)
+                            .any(|pair| pair == ["--upgrade-image", "target"]),
+                        "{arguments:?}"
+                    );
+                    targets.push(upgrade.to.clone());
+                }
+            }
+        }
+        assert_eq!(targets, ["v1.37.9"; 3]);
+    }
+}

@@ -1,0 +1,82 @@
+//! The node images of the two sides.
+
+use super::candidate::Side;
+use super::comparison::Comparison;
+use super::error::QualifyError;
+use crate::event::UsedImage;
+use crate::image::ImageProvider;
+use crate::image::lookup::local_images::reference;
+use crate::runner::describe_node_image;
+
+/// The images with which the tests run.
+pub(crate) struct ImagePair {
+    new: UsedImage,
+    old: UsedImage,
+}
+
+impl ImagePair {
+    /// Gets both images. A release keeps the etcd of the rounds that the comparison has.
+    pub(crate) async fn provide(
+        comparison: &Comparison,
+        provider: &ImageProvider<'_>,
+    ) -> Result<Self, QualifyError> {
+        let new = provide_image(comparison, Side::New, provider).await?;
+        let old = provide_image(comparison, Side::Old, provider).await?;
+
+        if new.kubernetes == old.kubernetes && new.etcd == old.etcd && new.own_id == old.own_id {
+            return Err(QualifyError::SameContents {
+                new: new.name,
+                old: old.name,
+            });
+        }
+        Ok(Self { new, old })
+    }
+
+    pub(crate) fn get(&self, side: Side) -> &UsedImage {
+        match side {
+            Side::New => &self.new,
+            Side::Old => &self.old,
+        }
+    }
+}
+
+async fn provide_image(
+    comparison: &Comparison,
+    side: Side,
+    provider: &ImageProvider<'_>,
+) -> Result<UsedImage, QualifyError> {
+    let candidate = comparison.candidate(side);
+    let version = &candidate.version;
+    let image = match (&candidate.image, comparison.etcd_version(side)) {
+        (Some(name), _) => provider.named(name).await?,
+        (None, Some(etcd)) => {
+            (provider.say)(&format!(
+                "{version} continues with etcd {etcd}, as in the ledger"
+            ));
+            provider.node_image(Some(version), Some(etcd)).await?
+        }
+        (None, None) => provider.release_image(version).await?,
+    };
+
+    // the tests get the image by its name, and judge by that whether it is an own build
+    let name = candidate
+        .image
+        .as_deref()
+        .unwrap_or_else(|| reference(&image));
+    let description = describe_node_image(&image, name, provider).await?;
+
+    if description.kubernetes != *version {
+        return Err(QualifyError::WrongVersion {
+            image: description.name,
+            actual: description.kubernetes,
+            expected: version.clone(),
+        });
+    }
+    if candidate.image.is_none() && description.own_id.is_some() {
+        return Err(QualifyError::NotTheRelease {
+            version: version.clone(),
+            image: description.name,
+        });
+    }
+    Ok(description)
+}

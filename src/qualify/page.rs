@@ -1,0 +1,438 @@
+//! The result of a comparison, as a page in Markdown.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use super::candidate::Side;
+use super::comparison::Comparison;
+use super::results::RoundFailure;
+use super::test::Test;
+use super::timing::{MIN_TIMED_ROUNDS, TimeComparison};
+use crate::event::upstream::kubeadm::NEWEST_KNOWN_MINOR;
+use crate::expect::KNOWN_BAD;
+use crate::ledger::file::Entry;
+use crate::ledger::statistics::Outcome;
+use crate::sys::shell;
+use crate::text::markdown::{code_cell, code_span, markdown};
+
+const PASSED_NOTE: &str = "Each line names a situation that was tested. *Passed* means that kubeadm and etcd did what the test expects. \
+                           Some tests expect a failure, because no known version avoids it.";
+const NO_RESULT_NOTE: &str =
+    "Each line names a situation to test. Call `joinder qualify` again to continue.";
+const TIMES_NOTE: &str = "the median, and the middle half of all rounds in brackets. \
+                          *No clear difference* means that chance can explain it; with few rounds, that can hide a real one";
+
+/// The worst finding of a comparison.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Finding {
+    /// A test does worse with the new version.
+    Worse,
+    /// No test does worse with the new version.
+    NoNewProblem,
+    /// Some tests have no result, and none of the others does worse.
+    Incomplete,
+    /// No test has finished, a failure has not been compared yet, or a ledger is damaged.
+    Unknown,
+}
+
+pub(crate) struct Page {
+    pub(crate) markdown: String,
+    pub(crate) finding: Finding,
+}
+
+impl Page {
+    pub(crate) fn render(comparison: &Comparison) -> Self {
+        let writer = PageWriter::new(comparison);
+        let (finding, headline) = writer.conclude();
+        let times = compare_times(comparison);
+
+        let mut markdown = writer.overview(&headline, &times);
+        markdown += &writer.method();
+        markdown += &writer.warnings();
+        markdown += &writer.test_sections();
+        markdown += &writer.times_section(&times);
+        Self { markdown, finding }
+    }
+}
+
+/// The parts of the page that list tests, in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Section {
+    NewProblems,
+    Fixed,
+    ProblemsOfBoth,
+    Passed,
+    NoResult,
+}
+
+impl Section {
+    fn for_test(test: &Test, comparison: &Comparison) -> Self {
+        let new = comparison.results(test, Side::New);
+        let old = comparison.results(test, Side::Old);
+
+        if new.conclusive() == 0 {
+            Self::NoResult
+        } else if !new.has_failures() {
+            if old.rules_out_passes(new.passed) {
+                Self::Fixed
+            } else {
+                Self::Passed
+            }
+        } else if old.conclusive() == 0 && !test.is_upgrade {
+            Self::NoResult
+        } else if new.is_worse_than(&old) {
+            Self::NewProblems
+        } else {
+            Self::ProblemsOfBoth
+        }
+    }
+}
+
+struct PageWriter<'a> {
+    comparison: &'a Comparison,
+    /// The name of the new side, in Markdown.
+    new: String,
+    /// The name of the old side, in Markdown.
+    old: String,
+    /// Only those that have tests.
+    sections: BTreeMap<Section, Vec<&'a Test>>,
+}
+
+impl<'a> PageWriter<'a> {
+    fn new(comparison: &'a Comparison) -> Self {
+        let mut sections: BTreeMap<Section, Vec<&Test>> = BTreeMap::new();
+        for test in comparison.tests() {
+            let section = Section::for_test(test, comparison);
+            sections.entry(section).or_default().push(test);
+        }
+
+        Self {
+            comparison,
+            new: markdown(&comparison.candidate(Side::New).label()),
+            old: markdown(&comparison.candidate(Side::Old).label()),
+            sections,
+        }
+    }
+
+    fn tests_in(&self, section: Section) -> &[&'a Test] {
+        self.sections.get(&section).map_or(&[], Vec::as_slice)
+    }
+
+    /// The worst finding, and the sentence that states it.
+    fn conclude(&self) -> (Finding, String) {
+        let Self {
+            comparison,
+            new,
+            old,
+            ..
+        } = self;
+        let new_problems = self.tests_in(Section::NewProblems).len();
+        let without_result = self.tests_in(Section::NoResult);
+        let has_uncompared_failure = without_result
+            .iter()
+            .any(|test| comparison.results(test, Side::New).has_failures());
+
+        if new_problems == 1 {
+            (
+                Finding::Worse,
+                format!("1 test found a new problem in {new}."),
+            )
+        } else if new_problems > 1 {
+            (
+                Finding::Worse,
+                format!("{new_problems} tests found a new problem in {new}."),
+            )
+        } else if without_result.len() == comparison.tests().len() {
+            (Finding::Unknown, "No test has finished.".to_owned())
+        } else if has_uncompared_failure {
+            (
+                Finding::Unknown,
+                format!("A test fails with {new} and has no result with {old} yet."),
+            )
+        } else if comparison.has_damaged_ledger() {
+            (
+                Finding::Unknown,
+                "A part of a ledger cannot be read, and may hide a problem.".to_owned(),
+            )
+        } else if !without_result.is_empty() {
+            (
+                Finding::Incomplete,
+                "Too few tests have run to rule out a new problem.".to_owned(),
+            )
+        } else {
+            (
+                Finding::NoNewProblem,
+                "No new problem was found.".to_owned(),
+            )
+        }
+    }
+
+    /// The title, the headline, and one line for each section.
+    fn overview(&self, headline: &str, times: &[TimedOperation]) -> String {
+        let mut text = format!(
+            "# Kubernetes {} compared with {}\n\n**{headline}**",
+            self.new, self.old
+        );
+
+        let total = self.comparison.tests().len();
+        let with_result = total - self.tests_in(Section::NoResult).len();
+        if with_result < total {
+            let _ = write!(
+                text,
+                " **Incomplete:** only {with_result} of {total} tests have a result."
+            );
+        }
+        text += "\n\n";
+
+        for (section, tests) in &self.sections {
+            let _ = writeln!(text, "- {}: {}", self.heading(*section), tests.len());
+        }
+        let _ = writeln!(text, "- Times: {}", summarize_times(times));
+        text
+    }
+
+    fn heading(&self, section: Section) -> String {
+        match section {
+            Section::NewProblems => format!("New problems in {}", self.new),
+            Section::Fixed => format!("Fixed since {}", self.old),
+            Section::ProblemsOfBoth => "Problems of both versions".into(),
+            Section::Passed => "As expected".into(),
+            Section::NoResult => "No result yet".into(),
+        }
+    }
+
+    /// What a reader must know to weigh the results.
+    fn method(&self) -> String {
+        let Self { new, old, .. } = self;
+        let new_etcd = self.comparison.etcd_version(Side::New).map(markdown);
+        let old_etcd = self.comparison.etcd_version(Side::Old).map(markdown);
+
+        let etcd_note = match (new_etcd, old_etcd) {
+            (Some(new_etcd), Some(old_etcd)) if new_etcd == old_etcd => {
+                format!(" Both versions ran with etcd {new_etcd}.")
+            }
+            (Some(new_etcd), Some(old_etcd)) => format!(
+                " {new} ran with etcd {new_etcd} and {old} with etcd {old_etcd}, so a difference may come from etcd."
+            ),
+            (Some(new_etcd), None) => format!(" {new} ran with etcd {new_etcd}."),
+            (None, Some(old_etcd)) => format!(" {old} ran with etcd {old_etcd}."),
+            (None, None) => String::new(),
+        };
+        format!(
+            "\nEach test creates a real cluster with kubeadm. Most tests then cause a fault on purpose.{etcd_note} A test ran once with each \
+             version, unless its result gives a number of rounds.\n"
+        )
+    }
+
+    fn warnings(&self) -> String {
+        let mut text = String::new();
+        for side in Side::BOTH {
+            if let Some(warning) = unknown_minor_warning(&self.comparison.candidate(side).version) {
+                let _ = writeln!(text, "\nWarning: {warning}");
+            }
+        }
+        for warning in self.comparison.warnings() {
+            let _ = writeln!(text, "\nWarning: {}", markdown(warning));
+        }
+        text
+    }
+
+    fn test_sections(&self) -> String {
+        let mut text = String::new();
+        for (section, tests) in &self.sections {
+            let body = match section {
+                Section::Passed => self.test_table(PASSED_NOTE, tests),
+                Section::NoResult => self.test_table(NO_RESULT_NOTE, tests),
+                Section::NewProblems | Section::Fixed | Section::ProblemsOfBoth => tests
+                    .iter()
+                    .map(|test| self.describe_problem(test))
+                    .collect(),
+            };
+            let _ = write!(text, "\n## {}\n\n{body}", self.heading(*section));
+        }
+        text
+    }
+
+    /// Tests with their results, and with their commands if they have run.
+    fn test_table(&self, note: &str, tests: &[&Test]) -> String {
+        let mut text = format!(
+            "{note}\n\n| test | {} | {} | command |\n|---|---|---|---|\n",
+            self.new, self.old
+        );
+        for test in tests {
+            let new_result = self.comparison.describe_result(test, Side::New);
+            let old_result = self.comparison.describe_result(test, Side::Old);
+            let command = match self.comparison.rounds(test, Side::New).next() {
+                Some(round) => code_cell(&repeat_command(test, round)),
+                None => String::new(),
+            };
+            let _ = writeln!(
+                text,
+                "| {} | {new_result} | {old_result} | {command} |",
+                test_title(test)
+            );
+        }
+        text
+    }
+
+    /// A test that failed, with an error of each version and the command that repeats the first.
+    fn describe_problem(&self, test: &Test) -> String {
+        let new_results = self.comparison.results(test, Side::New);
+        let old_results = self.comparison.results(test, Side::Old);
+
+        let mut text = format!(
+            "- **{}**\n  - {}: {}",
+            test_title(test),
+            self.new,
+            new_results.describe()
+        );
+        if !test.is_upgrade {
+            let _ = write!(text, "; {}: {}", self.old, old_results.describe());
+        }
+        text.push('\n');
+
+        let new_failure = new_results
+            .new_failure(&old_results)
+            .or_else(|| new_results.failures().next());
+        let old_failure = old_results.failures().next();
+        if let Some(failure) = new_failure {
+            text += &describe_failure(&self.new, failure);
+        }
+        if let Some(failure) = old_failure {
+            text += &describe_failure(&self.old, failure);
+        }
+
+        if let Some(failure) = new_failure.or(old_failure) {
+            let command = repeat_command(test, failure.round);
+            let _ = writeln!(text, "  - Repeat it: {}", code_span(&command));
+        }
+        text
+    }
+
+    fn times_section(&self, times: &[TimedOperation]) -> String {
+        if times.is_empty() {
+            return String::new();
+        }
+
+        let test = markdown(&self.comparison.test(0).summary);
+        let mut text = format!(
+            "\n## Times\n\n{test}: {TIMES_NOTE}.\n\n| | {} | {} | ratio | |\n|---|---|---|---|---|\n",
+            self.new, self.old
+        );
+        for TimedOperation { name, times } in times {
+            let _ = writeln!(
+                text,
+                "| {name} | {} | {} | {:.2} | {} |",
+                times.new,
+                times.old,
+                times.ratio_of_medians(),
+                times.difference
+            );
+        }
+        text
+    }
+}
+
+fn test_title(test: &Test) -> String {
+    if test.case.is_empty() {
+        markdown(&test.summary)
+    } else {
+        markdown(&format!("{}, with {}", test.summary, test.case))
+    }
+}
+
+fn repeat_command(test: &Test, round: &Entry) -> String {
+    let upgrade_image = round.upgrade.as_ref().map(|image| image.name.as_str());
+    let arguments = test.arguments(&round.kubernetes, &round.image, upgrade_image);
+    format!("joinder {}", shell::line(&arguments))
+}
+
+fn describe_failure(version: &str, failure: RoundFailure<'_>) -> String {
+    let mut text = format!(
+        "  - Error with {version}: {}\n",
+        markdown(&failure.reason.saw)
+    );
+    if let Some((_task, issue)) = failure.reason.check.split_once(KNOWN_BAD) {
+        let _ = writeln!(
+            text,
+            "    - This is a known bug. Its report, cause or fix: <{}>",
+            issue_url(issue)
+        );
+    }
+    text
+}
+
+/// The address of `OWNER/REPOSITORY#NUMBER`. It comes from a ledger, so characters that could end the link are removed.
+fn issue_url(issue: &str) -> String {
+    let mut path = issue.replace('#', "/issues/");
+    path.retain(|character| character.is_ascii_alphanumeric() || "/._-".contains(character));
+    format!("https://github.com/{path}")
+}
+
+/// A warning if kubeadm's output may differ from what joinder knows.
+fn unknown_minor_warning(version: &str) -> Option<String> {
+    let semver::Version { major, minor, .. } = version.trim_start_matches('v').parse().ok()?;
+    if (major, minor) <= (1, NEWEST_KNOWN_MINOR) {
+        return None;
+    }
+
+    Some(format!(
+        "this joinder knows kubeadm's output up to 1.{NEWEST_KNOWN_MINOR}. If {major}.{minor} words it differently, tests may \
+         fail or give no result for that reason alone."
+    ))
+}
+
+/// A part of the first test, with its times in both versions.
+struct TimedOperation {
+    name: &'static str,
+    times: TimeComparison,
+}
+
+/// Reads the time of an operation from a round.
+type Milliseconds = fn(&Entry) -> Option<u64>;
+
+const TIMED_OPERATIONS: [(&str, Milliseconds); 2] = [
+    ("`kubeadm init`", |round| round.ms.init),
+    ("the joins", |round| round.ms.joins),
+];
+
+/// The operations for which the first test has enough rounds.
+fn compare_times(comparison: &Comparison) -> Vec<TimedOperation> {
+    let Some(test) = comparison.tests().first() else {
+        return Vec::new();
+    };
+
+    let mut operations = Vec::new();
+    for (name, milliseconds) in TIMED_OPERATIONS {
+        let new = times_of_passed_rounds(comparison.rounds(test, Side::New), milliseconds);
+        let old = times_of_passed_rounds(comparison.rounds(test, Side::Old), milliseconds);
+        if let Some(times) = TimeComparison::new(&new, &old) {
+            operations.push(TimedOperation { name, times });
+        }
+    }
+    operations
+}
+
+fn times_of_passed_rounds<'a>(
+    rounds: impl Iterator<Item = &'a Entry>,
+    milliseconds: Milliseconds,
+) -> Vec<Duration> {
+    rounds
+        .filter(|round| round.outcome == Outcome::Passed)
+        .filter_map(milliseconds)
+        .map(Duration::from_millis)
+        .collect()
+}
+
+fn summarize_times(operations: &[TimedOperation]) -> String {
+    if operations.is_empty() {
+        return format!("not compared, which takes {MIN_TIMED_ROUNDS} rounds with each version");
+    }
+
+    let summaries: Vec<String> = operations
+        .iter()
+        .map(|operation| format!("{} in {}", operation.times.difference, operation.name))
+        .collect();
+    summaries.join(", ")
+}

@@ -1,0 +1,142 @@
+//! Runs the tests of a comparison, each as a `joinder run` of its own.
+
+use std::fs::File;
+use std::io::Write;
+use std::path::Path;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::candidate::Side;
+use super::comparison::Comparison;
+use super::error::QualifyError;
+use super::folder::ComparisonFolder;
+use super::images::ImagePair;
+use super::schedule::{Round, next_round};
+use super::test::Test;
+use crate::sys::clock::human;
+use crate::sys::process::{self, End, Program};
+use crate::sys::stop::Stop;
+
+/// Time for a run to remove its cluster after a signal.
+const GRACE_PERIOD: Duration = Duration::from_mins(3);
+
+/// What all rounds of a comparison need.
+pub(crate) struct RoundRunner<'a> {
+    pub(crate) images: &'a ImagePair,
+    pub(crate) folder: &'a ComparisonFolder,
+    pub(crate) stop: &'a Stop,
+    pub(crate) show_message: &'a dyn Fn(&str),
+}
+
+impl RoundRunner<'_> {
+    /// Runs one round after the other, until none is missing or the budget is used up.
+    pub(crate) async fn run_missing_rounds(
+        &self,
+        comparison: &mut Comparison,
+        budget: Duration,
+    ) -> Result<(), QualifyError> {
+        let started = Instant::now();
+        let mut without_result = Vec::new();
+
+        while started.elapsed() < budget && !self.stop.soft.is_cancelled() {
+            let Some(round) = next_round(comparison, &without_result) else {
+                break;
+            };
+            let candidate = comparison.candidate(round.side).label();
+            let test = comparison.test(round.test_index).name();
+            (self.show_message)(&format!(
+                "{:>7}  {candidate}  {test}",
+                human(started.elapsed())
+            ));
+
+            let has_result = self.run_round(comparison, round).await?;
+            if !has_result {
+                without_result.push(round);
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a test once, and updates the page. Returns whether the round is in the ledger.
+    async fn run_round(
+        &self,
+        comparison: &mut Comparison,
+        round: Round,
+    ) -> Result<bool, QualifyError> {
+        let test = comparison.test(round.test_index).clone();
+        let round_number = comparison.round_count(&test, round.side) + 1;
+        let paths = self
+            .folder
+            .round_paths(&test, self.images.get(round.side), round_number);
+
+        let program = self.program_for(&test, round.side, &paths.artifacts)?;
+        let exit = self.run_with_log(&program, &paths.log).await?;
+
+        self.folder.read_rounds(comparison)?;
+        self.folder.write_page(comparison)?;
+        let has_result = comparison.round_count(&test, round.side) >= round_number;
+        if !has_result && !self.stop.soft.is_cancelled() {
+            (self.show_message)(&format!(
+                "warning: this test gave no result ({exit}): see {}",
+                paths.log.display()
+            ));
+        }
+        Ok(has_result)
+    }
+
+    fn program_for(
+        &self,
+        test: &Test,
+        side: Side,
+        artifacts: &Path,
+    ) -> Result<Program, QualifyError> {
+        let tested_image = self.images.get(side);
+        let initial_image = if test.is_upgrade {
+            self.images.get(Side::Old)
+        } else {
+            tested_image
+        };
+
+        let mut args = test.arguments(
+            &tested_image.kubernetes,
+            &initial_image.name,
+            Some(&tested_image.name),
+        );
+        args.extend([
+            "--name".to_owned(),
+            "qualify".to_owned(),
+            "--artifacts".to_owned(),
+            artifacts.display().to_string(),
+            "--ledger".to_owned(),
+            self.folder.ledger_path().display().to_string(),
+        ]);
+
+        let joinder = std::env::current_exe().map_err(QualifyError::FindOwnProgram)?;
+        Ok(Program {
+            program: joinder.display().to_string(),
+            args,
+            joined: true,
+            ..Program::default()
+        })
+    }
+
+    async fn run_with_log(&self, program: &Program, log_path: &Path) -> Result<End, QualifyError> {
+        let mut log = File::create(log_path).map_err(|source| QualifyError::WriteFile {
+            path: log_path.to_owned(),
+            source,
+        })?;
+
+        let result = process::run(
+            program,
+            GRACE_PERIOD,
+            self.stop,
+            |_pipe, line, continues| {
+                let line_end = if continues { "" } else { "\n" };
+                let _ = write!(log, "{line}{line_end}");
+            },
+        )
+        .await;
+        Ok(result.end)
+    }
+}

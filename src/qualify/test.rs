@@ -1,0 +1,52 @@
+//! One test of a comparison.
+
+#[derive(Clone, Debug)]
+pub(crate) struct Test {
+    /// The name of its example, `join/parallel`.
+    pub(crate) workflow: String,
+    /// Its matrix values and variables as in a ledger, `boundary=added`.
+    pub(crate) case: String,
+    /// What it shows, in one line.
+    pub(crate) summary: String,
+    /// The options of `joinder run` that select the case.
+    pub(super) options: Vec<String>,
+    /// It upgrades the old version to the new one, so it runs once for both.
+    pub(super) is_upgrade: bool,
+    /// It runs `kubeadm upgrade` by the step `upgrade`.
+    pub(super) has_upgrade_step: bool,
+    /// It has the variable `kubernetes`. An image alone would not change the version that it upgrades to.
+    pub(super) takes_version: bool,
+}
+
+impl Test {
+    /// Its workflow and case: `bugs/killed-at-boundary boundary=added`.
+    pub(crate) fn name(&self) -> String {
+        let name = format!("{} {}", self.workflow, self.case);
+        name.trim_end().to_owned()
+    }
+
+    /// joinder's arguments that run it with a version.
+    pub(super) fn arguments(
+        &self,
+        version: &str,
+        image: &str,
+        upgrade_image: Option<&str>,
+    ) -> Vec<String> {
+        let mut arguments = vec![
+            "run".to_owned(),
+            self.workflow.clone(),
+            "--image".to_owned(),
+            image.to_owned(),
+        ];
+        if self.has_upgrade_step
+            && let Some(upgrade_image) = upgrade_image
+        {
+            arguments.extend(["--upgrade-image".to_owned(), upgrade_image.to_owned()]);
+        }
+        if self.takes_version {
+            arguments.extend(["--var".to_owned(), format!("kubernetes={version}")]);
+        }
+        arguments.extend_from_slice(&self.options);
+        arguments
+    }
+}

@@ -1,0 +1,171 @@
+//! From a planned case to the context that its steps run in.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::frontend::Frontend;
+use super::images::provide_images;
+use super::options::NodeOptions;
+use super::schedule::ScheduledCase;
+use super::setup_error::SetupError;
+use crate::cluster::node::Overrides;
+use crate::cluster::{self, Images};
+use crate::engine::label::Lifetime;
+use crate::engine::{Engine, Runtime};
+use crate::fault::Faults;
+use crate::image::ImageProvider;
+use crate::kubeadm::overrides::KubeadmOverrides;
+use crate::plan::Plan;
+use crate::state::Bus;
+use crate::step::World;
+use crate::sys::stop::Stop;
+
+/// Time limit for removing a cluster.
+pub(crate) const REMOVAL_TIMEOUT: Duration = Duration::from_mins(2);
+
+const ELF_MAGIC: &[u8] = b"\x7fELF";
+
+/// A container engine that has answered.
+pub(crate) struct ConnectedEngine {
+    pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) info: Engine,
+}
+
+/// Where a case writes its files; `None` for those that it does not write.
+#[derive(Clone, Debug)]
+pub(crate) struct CasePaths {
+    /// The folder for the nodes' logs after a failure.
+    pub(crate) logs: Option<PathBuf>,
+    pub(crate) kubeconfig: Option<PathBuf>,
+}
+
+impl CasePaths {
+    pub(crate) fn in_folder(folder: &Path) -> Self {
+        Self {
+            logs: Some(folder.join("nodes")),
+            kubeconfig: Some(folder.join("kubeconfig")),
+        }
+    }
+}
+
+/// What the contexts of all cases of a run have in common.
+pub(crate) struct ContextBuilder<'a> {
+    pub(crate) run_id: &'a str,
+    pub(crate) nodes: &'a NodeOptions,
+    pub(crate) lifetime: Lifetime,
+    pub(crate) engine: &'a ConnectedEngine,
+    pub(crate) events: &'a Bus,
+    pub(crate) stop: &'a Stop,
+    pub(crate) frontend: &'a dyn Frontend,
+}
+
+impl ContextBuilder<'_> {
+    /// Gets the images if the case creates nodes, and checks the user's own programs. No container of the cluster is created yet.
+    pub(crate) async fn build(
+        &self,
+        case: &ScheduledCase,
+        paths: CasePaths,
+    ) -> Result<World, SetupError> {
+        let plan = &*case.plan;
+        let images = if plan.makes_nodes() {
+            self.prepare_for_nodes(plan).await?
+        } else {
+            Images::default()
+        };
+        check_replaced_programs(plan, self.nodes)?;
+        let kubeadm_overrides = KubeadmOverrides::of(plan.cluster.kubeadm.as_deref())
+            .map_err(|reason| SetupError::KubeadmDocuments { reason })?;
+
+        Ok(World {
+            topology: plan.topology.clone(),
+            images,
+            overrides: Overrides {
+                kubeadm: self.nodes.kubeadm.clone(),
+                kubelet: self.nodes.kubelet.clone(),
+                etcd: self.nodes.etcd.clone(),
+                ..Overrides::default()
+            },
+            run: self.run_id.to_owned(),
+            seed: case.seed,
+            lifetime: self.lifetime,
+            removal: REMOVAL_TIMEOUT,
+            logs: paths.logs,
+            kubeconfig: paths.kubeconfig,
+            env: plan.env.clone(),
+            load: if plan.load.off { None } else { Some(plan.load) },
+            runtime: self.engine.runtime.clone(),
+            events: self.events.clone(),
+            cluster: None,
+            management: None,
+            observer: None,
+            inspects_nodes: plan.invariants.need_inspections(),
+            faults: Faults::default(),
+            kubeadm_overrides,
+        })
+    }
+
+    /// Warns if this machine may be too small for the nodes of a case.
+    pub(crate) fn warn_of_low_capacity(&self, context: &World) {
+        let creates_kubernetes_nodes =
+            !context.images.node.is_empty() && context.topology.etcd.is_none();
+        if !creates_kubernetes_nodes {
+            return;
+        }
+
+        let node_count = context.topology.nodes.len();
+        if let Some(warning) = self
+            .frontend
+            .capacity_warning(&self.engine.info, node_count)
+        {
+            self.events.warn(warning);
+        }
+    }
+
+    /// Checks that the cluster can be created, and gets its images.
+    async fn prepare_for_nodes(&self, plan: &Plan) -> Result<Images, SetupError> {
+        let runtime = self.engine.runtime.as_ref();
+        cluster::refuse_taken(&plan.topology, runtime).await?;
+        self.frontend
+            .preflight(runtime, &plan.topology)
+            .await
+            .map_err(SetupError::Preflight)?;
+
+        let show_progress = |text: &str| self.frontend.show_message(text);
+        let provider = ImageProvider::new(runtime, self.stop, &show_progress)?;
+        let images = provide_images(plan, self.nodes, &provider).await?;
+
+        if let Some(kubernetes) = &images.kubernetes
+            && let Err(reason) = plan.supported_by(kubernetes, images.etcd.as_deref())
+        {
+            return Err(SetupError::UnsupportedImage {
+                file: plan.file.clone(),
+                image: images.node,
+                reason,
+            });
+        }
+        Ok(images)
+    }
+}
+
+fn check_replaced_programs(plan: &Plan, nodes: &NodeOptions) -> Result<(), SetupError> {
+    let runs_only_etcd = plan.topology.etcd.is_some();
+    if runs_only_etcd && (nodes.kubeadm.is_some() || nodes.kubelet.is_some()) {
+        return Err(SetupError::KubernetesProgramForEtcd {
+            file: plan.file.clone(),
+        });
+    }
+
+    for (_name, path) in nodes.replaced_programs() {
+        check_linux_program(path.to_owned())?;
+    }
+    Ok(())
+}
+
+fn check_linux_program(path: PathBuf) -> Result<(), SetupError> {
+    match std::fs::read(&path) {
+        Ok(contents) if contents.starts_with(ELF_MAGIC) => Ok(()),
+        Ok(_) => Err(SetupError::NotLinuxProgram { path }),
+        Err(source) => Err(SetupError::UnreadableProgram { path, source }),
+    }
+}

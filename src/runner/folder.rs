@@ -1,0 +1,86 @@
+//! The folder with the artifacts of a run.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use super::options::RoundOptions;
+use crate::sys::env;
+
+/// By default, each run has a folder in here.
+pub(crate) const ARTIFACTS_ROOT: &str = "_artifacts";
+/// A link to the folder of the last run.
+pub(crate) const LATEST_LINK: &str = "_artifacts/latest";
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot create ./_artifacts; name another folder with --artifacts")]
+pub(crate) struct CreateRootError(#[source] io::Error);
+
+/// The folder of a run. It need not exist yet.
+#[derive(Debug)]
+pub(crate) struct RunFolder {
+    path: PathBuf,
+    run_id: String,
+}
+
+impl RunFolder {
+    pub(super) fn new(path: PathBuf, run_id: &str) -> Self {
+        Self {
+            path,
+            run_id: run_id.to_owned(),
+        }
+    }
+
+    /// The requested folder, else `$ARTIFACTS`, else the default.
+    pub(crate) fn choose(requested: Option<&Path>, run_id: &str) -> Self {
+        let path = match requested {
+            Some(path) => path.to_owned(),
+            None => env::var("ARTIFACTS").map_or_else(|| Self::default_path(run_id), PathBuf::from),
+        };
+        Self::new(path, run_id)
+    }
+
+    pub(crate) fn default_path(run_id: &str) -> PathBuf {
+        Path::new(ARTIFACTS_ROOT).join(run_id)
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    fn is_default(&self) -> bool {
+        self.path == Self::default_path(&self.run_id)
+    }
+
+    /// Creates [`ARTIFACTS_ROOT`] if this folder is in it by default.
+    pub(crate) fn create_root(&self) -> Result<(), CreateRootError> {
+        if self.is_default() {
+            std::fs::create_dir_all(ARTIFACTS_ROOT).map_err(CreateRootError)?;
+        }
+        Ok(())
+    }
+
+    /// Makes this run the latest one, if its folder is next to those of other runs.
+    pub(crate) fn update_latest_link(&self) {
+        if self.is_default() {
+            let _ = std::fs::remove_file(LATEST_LINK);
+            let _ = std::os::unix::fs::symlink(&self.run_id, LATEST_LINK);
+        }
+    }
+
+    /// The file that records the result of each round; `None` if there is only one round and no file was named.
+    pub(super) fn ledger(&self, rounds: &RoundOptions) -> Option<PathBuf> {
+        if rounds.ledger.is_some() {
+            return rounds.ledger.clone();
+        }
+        if rounds.repeat.is_none() && !rounds.until_fail {
+            return None;
+        }
+
+        // runs share a ledger, so it is not in a folder that is named after one of them
+        let folder = match self.path.parent() {
+            Some(parent) if self.path.ends_with(&self.run_id) => parent,
+            _ => &self.path,
+        };
+        Some(folder.join("rounds.jsonl"))
+    }
+}

@@ -1,0 +1,27 @@
+//! What a run needs from the program that starts it.
+
+use std::error::Error;
+
+use async_trait::async_trait;
+
+use crate::cluster::Topology;
+use crate::engine::{Engine, Runtime};
+
+pub(crate) type PreflightError = Box<dyn Error + Send + Sync>;
+
+/// Talks to the user, and knows whether this machine is fit for a cluster.
+#[async_trait]
+pub(crate) trait Frontend: Sync {
+    /// Shows a message that is no part of a run's record, such as the progress of a pull.
+    fn show_message(&self, text: &str);
+
+    /// Fails if the cluster is certain not to work with this engine.
+    async fn preflight(
+        &self,
+        runtime: &dyn Runtime,
+        topology: &Topology,
+    ) -> Result<(), PreflightError>;
+
+    /// A warning if the engine's machine may be too small for this many Kubernetes nodes.
+    fn capacity_warning(&self, engine: &Engine, node_count: usize) -> Option<String>;
+}

@@ -1,0 +1,152 @@
+//! From files, folders and the names of examples to plans.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::image;
+use crate::kinder;
+use crate::plan::{Loaded, Request};
+use crate::sys::env;
+use crate::workflow::{Labels, Problems, suggestion};
+
+#[derive(Debug)]
+pub(crate) struct WorkflowFile {
+    pub(crate) path: PathBuf,
+    pub(crate) contents: Loaded,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LoadError {
+    /// Each problem is a complete message, with its own `error:`.
+    #[error("{}", join_paragraphs(.0))]
+    BadFiles(Vec<FileProblem>),
+    #[error("--var {name}: no file has this variable{hint}")]
+    UnknownVariable { name: String, hint: String },
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FileProblem {
+    #[error("error: cannot read folder {}: {source}", folder.display())]
+    UnreadableFolder { folder: PathBuf, source: io::Error },
+    #[error("error: folder {} has no *.yaml file", .0.display())]
+    EmptyFolder(PathBuf),
+    #[error("{0}")]
+    Mistakes(Problems),
+}
+
+fn join_paragraphs(problems: &[FileProblem]) -> String {
+    let paragraphs: Vec<String> = problems.iter().map(ToString::to_string).collect();
+    paragraphs.join("\n\n")
+}
+
+/// The part of a request that is the same for all commands.
+pub(crate) fn base_request(vars: &[(String, String)]) -> Request {
+    Request {
+        vars: vars.to_vec(),
+        env: env::all(),
+        labels: Labels::new(image::version_of_label),
+        ..Request::default()
+    }
+}
+
+/// Plans every file, or reports all mistakes in all of them.
+pub(crate) fn load_workflows(
+    paths: &[PathBuf],
+    request: &Request,
+) -> Result<Vec<WorkflowFile>, LoadError> {
+    let mut problems = Vec::new();
+    let mut file_paths = Vec::new();
+    for path in paths {
+        if path.is_dir() {
+            file_paths.extend(search_folder(path, &mut problems));
+        } else {
+            file_paths.push(path.clone());
+        }
+    }
+
+    let mut files = Vec::new();
+    for path in file_paths {
+        match kinder::plans(&path, request) {
+            Ok(contents) => files.push(WorkflowFile { path, contents }),
+            Err(mistakes) => problems.push(FileProblem::Mistakes(mistakes)),
+        }
+    }
+    if !problems.is_empty() {
+        return Err(LoadError::BadFiles(problems));
+    }
+
+    check_variables(request, &files)?;
+    Ok(files)
+}
+
+fn check_variables(request: &Request, files: &[WorkflowFile]) -> Result<(), LoadError> {
+    let declared: BTreeSet<&str> = files
+        .iter()
+        .flat_map(|file| &file.contents.vars)
+        .map(String::as_str)
+        .collect();
+
+    for (name, _value) in &request.vars {
+        if !declared.contains(name.as_str()) {
+            return Err(LoadError::UnknownVariable {
+                name: name.clone(),
+                hint: suggest_name(name, &declared),
+            });
+        }
+    }
+    Ok(())
+}
+
+/// The end of a message about an unknown name: the one that was probably meant, or else all that there are.
+pub(crate) fn suggest_name(unknown: &str, known: &BTreeSet<&str>) -> String {
+    if let Some(similar) = suggestion(unknown, known.iter().copied()) {
+        return format!("; did you mean {similar:?}?");
+    }
+    if known.is_empty() {
+        return String::new();
+    }
+
+    let names: Vec<&str> = known.iter().copied().collect();
+    format!("; there are: {}", names.join(", "))
+}
+
+/// All `*.yaml` files below a folder, sorted, except in hidden folders such as `.github`.
+fn search_folder(root: &Path, problems: &mut Vec<FileProblem>) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    let mut pending_folders = vec![root.to_owned()];
+    while let Some(folder) = pending_folders.pop() {
+        let entries = match std::fs::read_dir(&folder) {
+            Ok(entries) => entries,
+            Err(source) => {
+                problems.push(FileProblem::UnreadableFolder { folder, source });
+                continue;
+            }
+        };
+
+        for entry in entries.flatten() {
+            let name = entry.file_name().to_string_lossy().into_owned();
+            // Links to folders are not followed, because they may form a loop.
+            let is_folder = entry.file_type().is_ok_and(|kind| kind.is_dir());
+            if is_folder && !name.starts_with('.') {
+                pending_folders.push(entry.path());
+            } else if !is_folder && is_workflow_name(&name) {
+                files.push(entry.path());
+            }
+        }
+    }
+
+    if files.is_empty() && problems.is_empty() {
+        problems.push(FileProblem::EmptyFolder(root.to_owned()));
+    }
+    files.sort();
+    files
+}
+
+fn is_workflow_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let unpacked = Path::new(name.strip_suffix(".gz").unwrap_or(&name));
+    unpacked
+        .extension()
+        .is_some_and(|extension| extension == "yaml" || extension == "yml")
+}

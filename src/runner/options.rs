@@ -1,0 +1,63 @@
+//! What the user can choose about a run.
+
+use std::num::NonZeroU32;
+use std::path::{Path, PathBuf};
+
+use super::decision::InconclusivePolicy;
+use crate::plan::Request;
+
+#[derive(Debug)]
+pub(crate) struct RunOptions {
+    /// What the cases were planned with.
+    pub(crate) request: Request,
+    pub(crate) nodes: NodeOptions,
+    pub(crate) rounds: RoundOptions,
+    pub(crate) inconclusive: InconclusivePolicy,
+    /// The folder for the artifacts, if the user has named one.
+    pub(crate) artifacts: Option<PathBuf>,
+    pub(crate) layout: FolderLayout,
+    /// Keep the clusters, also after a failure.
+    pub(crate) retain: bool,
+    pub(crate) verbose: bool,
+}
+
+/// Whose rules apply to the artifacts of a workflow in kinder's language.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FolderLayout {
+    Joinder,
+    Kinder,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RoundOptions {
+    pub(crate) repeat: Option<NonZeroU32>,
+    /// End the run after the first case that fails.
+    pub(crate) until_fail: bool,
+    /// The ledger, if the user has named one.
+    pub(crate) ledger: Option<PathBuf>,
+}
+
+/// Images and programs that replace those that the workflow asks for.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct NodeOptions {
+    pub(crate) image: Option<String>,
+    /// The image that the last upgrade of a workflow goes to.
+    pub(crate) upgrade_image: Option<String>,
+    pub(crate) kubeadm: Option<PathBuf>,
+    pub(crate) kubelet: Option<PathBuf>,
+    pub(crate) etcd: Option<PathBuf>,
+}
+
+impl NodeOptions {
+    /// The name of each replaced program, and the file that replaces it.
+    pub(super) fn replaced_programs(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        let programs = [
+            ("kubeadm", &self.kubeadm),
+            ("kubelet", &self.kubelet),
+            ("etcd", &self.etcd),
+        ];
+        programs
+            .into_iter()
+            .filter_map(|(name, path)| Some((name, path.as_deref()?)))
+    }
+}

@@ -1,0 +1,130 @@
+//! The events that begin and end a run and its cases, and the reporter that receives all events.
+
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+
+use super::decision::CaseResult;
+use super::options::NodeOptions;
+use super::schedule::ScheduledCase;
+use crate::cluster::Images;
+use crate::engine::Engine;
+use crate::event::{self, CasePlan, Event};
+use crate::report::{Reporter, Written};
+use crate::state::Bus;
+use crate::sys::wait::patience;
+
+/// A run whose events are being shown and written.
+pub(crate) struct Recording {
+    events: Bus,
+    reporter: JoinSet<Written>,
+}
+
+impl Recording {
+    /// Starts the reporter, and publishes the run's first event.
+    pub(crate) fn start(
+        reporter: Reporter,
+        events: &Bus,
+        run_id: &str,
+        engine: Option<&Engine>,
+    ) -> Self {
+        let mut reporter_task = JoinSet::new();
+        reporter_task.spawn(reporter.listen(events.subscribe()));
+
+        events.publish(Event::RunStarted {
+            format: event::FORMAT,
+            run: run_id.to_owned(),
+            joinder: env!("CARGO_PKG_VERSION").into(),
+            engine: engine.map_or_else(|| "no engine used".to_owned(), Engine::describe),
+        });
+        Self {
+            events: events.clone(),
+            reporter: reporter_task,
+        }
+    }
+
+    /// Publishes the run's last event, and waits for the reporter. If the artifacts are incomplete, returns the reason.
+    pub(crate) async fn finish(self, exit_code: u8, took: Duration) -> Option<String> {
+        self.events.publish(Event::RunFinished {
+            exit: exit_code,
+            took,
+        });
+        self.events.close();
+
+        let results = self.reporter.join_all().await;
+        results.into_iter().flatten().find_map(Result::err)
+    }
+}
+
+/// What the first event of a case records.
+pub(crate) struct CaseStart<'a> {
+    pub(crate) case: &'a ScheduledCase,
+    /// The variables from the command line.
+    pub(crate) vars: &'a [(String, String)],
+    pub(crate) images: &'a Images,
+    pub(crate) nodes: &'a NodeOptions,
+    /// The command that runs this case again.
+    pub(crate) repeat_command: String,
+}
+
+impl CaseStart<'_> {
+    pub(crate) fn into_event(self) -> Event {
+        let Self {
+            case,
+            vars,
+            images,
+            nodes,
+            repeat_command,
+        } = self;
+        let plan = &case.plan;
+        let replaced = nodes
+            .replaced_programs()
+            .map(|(name, _path)| name.to_owned());
+
+        Event::CaseStarted {
+            index: case.number,
+            of: case.schedule_length,
+            round: case.round,
+            rounds: case.rounds,
+            seed: case.seed,
+            vars: vars.to_vec(),
+            case: case.name(),
+            language: plan.language.version(),
+            choice: plan.choice.clone(),
+            repeat: repeat_command,
+            folder: case.folder_name(),
+            file: plan.file.clone(),
+            summary: plan.summary.clone(),
+            tasks: plan.outline(),
+            image: images.node.clone(),
+            kubernetes: images.kubernetes.clone().unwrap_or_default(),
+            etcd: images.etcd.clone().unwrap_or_default(),
+            plan: CasePlan {
+                cluster: plan.topology.name.clone(),
+                max_learners: plan.topology.max_learners(),
+                patience: patience(),
+                replaced: replaced.collect(),
+                own_image: images.is_own,
+                node_image: images.used.clone().map(Box::new),
+                upgrade_image: images.last_upgrade.clone().map(Box::new),
+                requires_evidence: true,
+                workflow: plan.workflow.clone(),
+            },
+        }
+    }
+}
+
+pub(super) fn case_finished_event(
+    case: &ScheduledCase,
+    result: &CaseResult,
+    took: Duration,
+) -> Event {
+    Event::CaseFinished {
+        index: case.number,
+        failed: result.failed.clone(),
+        inconclusive: result.inconclusive,
+        left: result.left,
+        stopped: result.stopped,
+        took,
+    }
+}

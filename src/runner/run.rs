@@ -1,0 +1,257 @@
+//! One run: all its cases, one after the other.
+
+use std::io;
+use std::path::{Path, PathBuf, absolute};
+use std::sync::Arc;
+
+use super::case::run_and_clean_up_after_abort;
+use super::case_setup::{CasePaths, ConnectedEngine, ContextBuilder, REMOVAL_TIMEOUT};
+use super::decision::{CaseResult, Conclusion};
+use super::folder::{CreateRootError, RunFolder};
+use super::frontend::Frontend;
+use super::kinder_case::run_kinder_case;
+use super::options::{FolderLayout, RunOptions};
+use super::recording::{CaseStart, Recording, case_finished_event};
+use super::schedule::ScheduledCase;
+use super::setup_error::SetupError;
+use crate::cluster::{self, Images};
+use crate::engine::label::Lifetime;
+use crate::kinder;
+use crate::plan::{Artifacts as ArtifactsLocation, Language, Request};
+use crate::report::{Artifacts, Reporter};
+use crate::state::Bus;
+use crate::sys::clock::Stamp;
+use crate::sys::stop::Stop;
+use crate::workflow::Problems;
+
+/// Why a run could not start.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RunError {
+    #[error(transparent)]
+    CreateRoot(#[from] CreateRootError),
+    #[error(transparent)]
+    CreateArtifacts(#[from] io::Error),
+    /// A workflow in kinder's language could not be planned again for its own folder.
+    #[error("{0}")]
+    Replan(Problems),
+}
+
+pub(crate) struct Run<'a> {
+    pub(crate) id: &'a str,
+    pub(crate) options: &'a RunOptions,
+    /// `None` if all workflows are in kinder's language.
+    pub(crate) engine: Option<&'a ConnectedEngine>,
+    pub(crate) events: &'a Bus,
+    pub(crate) stop: &'a Stop,
+    pub(crate) frontend: &'a dyn Frontend,
+    /// Gives the command that runs one case again.
+    pub(crate) repeat_command: &'a dyn Fn(&ScheduledCase) -> String,
+}
+
+/// A run whose cases have ended. The caller finishes its recording, because the last event has the exit code.
+pub(crate) struct EndedRun {
+    pub(crate) summary: RunSummary,
+    /// Why the run ended before one of its cases.
+    pub(crate) setup_error: Option<SetupError>,
+    pub(crate) ledger: Option<PathBuf>,
+    pub(crate) recording: Recording,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RunSummary {
+    /// The worst of all cases that ran.
+    pub(crate) conclusion: Conclusion,
+    /// Regardless of what an inconclusive case counts as.
+    pub(crate) has_inconclusive_case: bool,
+}
+
+impl Run<'_> {
+    pub(crate) async fn execute(
+        &self,
+        mut schedule: Vec<ScheduledCase>,
+    ) -> Result<EndedRun, RunError> {
+        let folder = self.choose_folder(&schedule);
+        folder.create_root()?;
+        self.give_kinder_cases_their_folders(&mut schedule, &folder)?;
+
+        let ledger = folder.ledger(&self.options.rounds);
+        let recording = self.start_recording(&folder, ledger.as_deref())?;
+        self.collect_garbage().await;
+
+        let mut summary = RunSummary::default();
+        let setup_error = self.run_cases(&schedule, &folder, &mut summary).await.err();
+        Ok(EndedRun {
+            summary,
+            setup_error,
+            ledger,
+            recording,
+        })
+    }
+
+    /// A run's only case decides on the folder if it is in kinder's language, because its tasks write there too.
+    fn choose_folder(&self, schedule: &[ScheduledCase]) -> RunFolder {
+        if let [only_case] = schedule
+            && let Language::V1 { artifacts } = &only_case.plan.language
+        {
+            let is_joinders_default = self.options.layout == FolderLayout::Joinder
+                && artifacts.ends_with(RunFolder::default_path(self.id));
+            if !is_joinders_default {
+                return RunFolder::new(artifacts.clone(), self.id);
+            }
+        }
+        RunFolder::choose(self.options.artifacts.as_deref(), self.id)
+    }
+
+    /// Each of several cases has its own folder. A file in kinder's language needs that path for its templates, so it is planned again.
+    fn give_kinder_cases_their_folders(
+        &self,
+        schedule: &mut [ScheduledCase],
+        folder: &RunFolder,
+    ) -> Result<(), RunError> {
+        if schedule.len() == 1 {
+            return Ok(());
+        }
+
+        for case in schedule {
+            if case.plan.language == Language::V2 {
+                continue;
+            }
+            let case_folder = folder.path().join(case.folder_name());
+            let request = Request {
+                artifacts: ArtifactsLocation::Here(absolute(&case_folder).unwrap_or(case_folder)),
+                ..self.options.request.clone()
+            };
+
+            let file =
+                kinder::plans(Path::new(&case.plan.file), &request).map_err(RunError::Replan)?;
+            if let Some(plan) = file.plans.into_iter().next() {
+                case.plan = Arc::new(plan);
+            }
+        }
+        Ok(())
+    }
+
+    fn start_recording(&self, folder: &RunFolder, ledger: Option<&Path>) -> io::Result<Recording> {
+        let mut artifacts = Artifacts::create(folder.path())?;
+        if let Some(ledger) = ledger {
+            artifacts.append_rounds(ledger)?;
+        }
+
+        let reporter = Reporter::new(Some(artifacts), self.options.verbose);
+        let engine = self.engine.map(|engine| &engine.info);
+        Ok(Recording::start(reporter, self.events, self.id, engine))
+    }
+
+    /// Removes what crashed runs left behind.
+    async fn collect_garbage(&self) {
+        let Some(engine) = self.engine else { return };
+        let runtime = engine.runtime.as_ref();
+        let report = match cluster::collect_garbage(runtime, REMOVAL_TIMEOUT, &self.stop.hard).await
+        {
+            Ok(report) => report,
+            Err(error) => {
+                self.events.warn(error.to_string());
+                return;
+            }
+        };
+
+        if !report.removed.is_empty() {
+            let removed = report.removed.join(", ");
+            self.events
+                .note(format!("removed leftovers of crashed runs: {removed}"));
+        }
+        if !report.left.is_empty() {
+            let left = report.left.join("; ");
+            self.events.warn(format!(
+                "could not remove leftovers of crashed runs: {left}"
+            ));
+        }
+    }
+
+    async fn run_cases(
+        &self,
+        schedule: &[ScheduledCase],
+        folder: &RunFolder,
+        summary: &mut RunSummary,
+    ) -> Result<(), SetupError> {
+        for case in schedule {
+            let result = match self.engine {
+                Some(engine) if case.plan.language == Language::V2 => {
+                    self.run_joinder_workflow(case, folder, engine).await?
+                }
+                _ => self.run_kinder_workflow(case, folder).await,
+            };
+
+            let conclusion = result.conclusion(self.options.inconclusive);
+            summary.conclusion = summary.conclusion.max(conclusion);
+            summary.has_inconclusive_case |= result.inconclusive;
+
+            let is_awaited_failure =
+                self.options.rounds.until_fail && conclusion == Conclusion::Failed;
+            if is_awaited_failure || self.stop.soft.is_cancelled() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    async fn run_joinder_workflow(
+        &self,
+        case: &ScheduledCase,
+        folder: &RunFolder,
+        engine: &ConnectedEngine,
+    ) -> Result<CaseResult, SetupError> {
+        let retain = self.options.retain;
+        let builder = ContextBuilder {
+            run_id: self.id,
+            nodes: &self.options.nodes,
+            lifetime: if retain {
+                Lifetime::Kept
+            } else {
+                Lifetime::Process
+            },
+            engine,
+            events: self.events,
+            stop: self.stop,
+            frontend: self.frontend,
+        };
+        let paths = CasePaths::in_folder(&folder.path().join(case.folder_name()));
+        let mut context = builder.build(case, paths).await?;
+
+        let started = self.start_case(case, folder, &context.images);
+        builder.warn_of_low_capacity(&context);
+        let result =
+            run_and_clean_up_after_abort(&case.plan, &mut context, self.stop, retain).await;
+        self.finish_case(case, &result, started);
+        Ok(result)
+    }
+
+    async fn run_kinder_workflow(&self, case: &ScheduledCase, folder: &RunFolder) -> CaseResult {
+        let started = self.start_case(case, folder, &Images::default());
+        let result = run_kinder_case(&case.plan, self.events, self.stop).await;
+        self.finish_case(case, &result, started);
+        result
+    }
+
+    /// Publishes the start of a case, and returns its time.
+    fn start_case(&self, case: &ScheduledCase, folder: &RunFolder, images: &Images) -> Stamp {
+        let started = Stamp::now();
+        // not earlier: a run in which no case starts must not hide the one before it
+        folder.update_latest_link();
+
+        let start = CaseStart {
+            case,
+            vars: &self.options.request.vars,
+            images,
+            nodes: &self.options.nodes,
+            repeat_command: (self.repeat_command)(case),
+        };
+        self.events.publish(start.into_event());
+        started
+    }
+
+    fn finish_case(&self, case: &ScheduledCase, result: &CaseResult, started: Stamp) {
+        let took = Stamp::now().since(started);
+        self.events.publish(case_finished_event(case, result, took));
+    }
+}

@@ -1,0 +1,215 @@
+//! What runs in which order: all cases round after round, each with its own seed.
+
+use std::sync::Arc;
+
+use super::options::RoundOptions;
+use crate::plan::Plan;
+use crate::sys::secret::mask;
+use crate::workflow::limits::SCHEDULED_CASES;
+
+/// Maximum number of rounds for `--until-fail` without a number.
+const UNTIL_FAIL_ROUNDS: u32 = 1_000;
+/// Number of characters of a case's name that its folder keeps.
+const MAX_FOLDER_NAME_LENGTH: usize = 100;
+
+#[derive(Debug)]
+pub(crate) struct SeededCase {
+    pub(crate) plan: Arc<Plan>,
+    /// The seed of its first round.
+    pub(crate) seed: u64,
+}
+
+impl SeededCase {
+    pub(crate) fn new(plan: Plan, seed: u64) -> Self {
+        Self {
+            plan: Arc::new(plan),
+            seed,
+        }
+    }
+}
+
+/// One case in one of its rounds.
+#[derive(Clone, Debug)]
+pub(crate) struct ScheduledCase {
+    /// The same for all rounds.
+    pub(crate) plan: Arc<Plan>,
+    /// Its place in the schedule, counted from 1.
+    pub(crate) number: usize,
+    pub(crate) schedule_length: usize,
+    /// Counted from 1.
+    pub(crate) round: u32,
+    /// The maximum number of rounds.
+    pub(crate) rounds: u32,
+    /// The seed of all random choices in it.
+    pub(crate) seed: u64,
+}
+
+impl ScheduledCase {
+    /// The only case of a run with one round.
+    pub(crate) fn single(plan: Plan, seed: u64) -> Self {
+        Self {
+            plan: Arc::new(plan),
+            number: 1,
+            schedule_length: 1,
+            round: 1,
+            rounds: 1,
+            seed,
+        }
+    }
+
+    /// The case's name, with the round if there are several.
+    pub(super) fn name(&self) -> String {
+        if self.rounds == 1 {
+            self.plan.case.clone()
+        } else {
+            format!("{} round {}", self.plan.case, self.round)
+        }
+    }
+
+    /// Its folder within that of the run: its number and a safe form of its name. Empty for a run's only case.
+    pub(super) fn folder_name(&self) -> String {
+        if self.schedule_length == 1 {
+            return String::new();
+        }
+
+        let mut name: String = mask(&self.name())
+            .chars()
+            .map(safe_in_file_name)
+            .take(MAX_FOLDER_NAME_LENGTH)
+            .collect();
+        // The bus must not take `token=_redacted_` for a secret: its listeners would use another folder.
+        if mask(&name) != name {
+            name = name.replace('=', "-");
+        }
+
+        let digits = self.schedule_length.to_string().len().max(2);
+        format!("{:0digits$}-{name}", self.number)
+    }
+}
+
+fn safe_in_file_name(character: char) -> char {
+    if character.is_ascii_alphanumeric() || "-_.=".contains(character) {
+        character
+    } else {
+        '_'
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{rounds} rounds of {cases} cases: {}\nhint: use fewer rounds, or select cases with --case or --partition", SCHEDULED_CASES.exceeded())]
+pub(crate) struct TooManyRounds {
+    rounds: u32,
+    cases: usize,
+}
+
+/// All rounds in order, each with all cases. Round R uses its seed + R - 1, so that one round can be run alone.
+pub(crate) fn schedule_rounds(
+    cases: &[SeededCase],
+    options: &RoundOptions,
+) -> Result<Vec<ScheduledCase>, TooManyRounds> {
+    let rounds = count_rounds(cases.len(), options)?;
+    let schedule_length = cases.len() * rounds as usize;
+
+    let mut schedule = Vec::with_capacity(schedule_length);
+    for round in 1..=rounds {
+        for case in cases {
+            schedule.push(ScheduledCase {
+                plan: case.plan.clone(),
+                number: schedule.len() + 1,
+                schedule_length,
+                round,
+                rounds,
+                seed: case.seed.wrapping_add(u64::from(round - 1)),
+            });
+        }
+    }
+    Ok(schedule)
+}
+
+fn count_rounds(cases: usize, options: &RoundOptions) -> Result<u32, TooManyRounds> {
+    let max_rounds = u32::try_from(SCHEDULED_CASES.max / cases.max(1)).unwrap_or(u32::MAX);
+    let rounds = match options.repeat {
+        Some(rounds) => rounds.get(),
+        None if options.until_fail => UNTIL_FAIL_ROUNDS.min(max_rounds),
+        None => 1,
+    };
+
+    if rounds > max_rounds {
+        return Err(TooManyRounds { rounds, cases });
+    }
+    Ok(rounds)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::num::NonZeroU32;
+    use std::path::Path;
+
+    use super::*;
+    use crate::plan::Request;
+
+    fn example_cases() -> Vec<SeededCase> {
+        let path = Path::new(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/workflows/join/parallel.yaml"
+        ));
+        let file = crate::kinder::plans(path, &Request::default()).expect("it plans");
+        file.plans
+            .into_iter()
+            .map(|plan| SeededCase::new(plan, u64::MAX))
+            .collect()
+    }
+
+    fn names_and_seeds(options: &RoundOptions) -> Vec<(String, u64)> {
+        let schedule = schedule_rounds(&example_cases(), options).expect("few");
+        schedule
+            .iter()
+            .map(|case| (case.name(), case.seed))
+            .collect()
+    }
+
+    fn until_fail() -> RoundOptions {
+        RoundOptions {
+            until_fail: true,
+            ..RoundOptions::default()
+        }
+    }
+
+    #[test]
+    fn each_round_has_a_name_and_a_seed_of_its_own() {
+        let once = RoundOptions::default();
+        assert_eq!(names_and_seeds(&once), [("parallel".to_owned(), u64::MAX)]);
+
+        let twice = RoundOptions {
+            repeat: NonZeroU32::new(2),
+            ..once
+        };
+        assert_eq!(
+            names_and_seeds(&twice),
+            [
+                ("parallel round 1".to_owned(), u64::MAX),
+                ("parallel round 2".to_owned(), 0)
+            ]
+        );
+
+        assert_eq!(
+            names_and_seeds(&until_fail()).len(),
+            UNTIL_FAIL_ROUNDS as usize,
+            "it ends"
+        );
+    }
+
+    #[test]
+    fn all_rounds_of_a_case_share_its_plan() {
+        let cases = example_cases();
+
+        let schedule = schedule_rounds(&cases, &until_fail()).expect("few");
+
+        assert!(
+            schedule
+                .iter()
+                .all(|case| Arc::ptr_eq(&case.plan, &cases[0].plan)),
+            "a plan has some kilobytes, and a matrix many cases"
+        );
+    }
+}

@@ -1,0 +1,50 @@
+//! Why a case could not be set up.
+
+use std::io;
+use std::path::PathBuf;
+
+use super::frontend::PreflightError;
+use crate::cluster::CreateError;
+use crate::event::UsedImage;
+use crate::image::ImageError;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SetupError {
+    #[error(transparent)]
+    Cluster(#[from] CreateError),
+    #[error(transparent)]
+    Preflight(PreflightError),
+    #[error(transparent)]
+    Image(#[from] ImageError),
+    #[error("{file} cannot run with the image {image}: {reason}")]
+    UnsupportedImage {
+        file: String,
+        image: String,
+        reason: String,
+    },
+    #[error("task {task:?}: {reason}")]
+    UnsupportedUpgrade { task: String, reason: String },
+    #[error("task {task:?} needs another node image")]
+    MissingUpgradeImage {
+        task: String,
+        source: Box<ImageError>,
+    },
+    #[error(
+        "--upgrade-image {} has Kubernetes {} and etcd {}, but task {task:?} upgrades to {target}; name another image, or change the step",
+        image.name, image.kubernetes, image.etcd
+    )]
+    WrongUpgradeImage {
+        image: Box<UsedImage>,
+        task: String,
+        target: String,
+    },
+    #[error("{file} runs only etcd; remove --kubeadm and --kubelet")]
+    KubernetesProgramForEtcd { file: String },
+    #[error("cannot read {}", path.display())]
+    UnreadableProgram { path: PathBuf, source: io::Error },
+    #[error("{} is not a Linux program", path.display())]
+    NotLinuxProgram { path: PathBuf },
+    /// The planner has checked these documents, so this is a bug.
+    #[error("{reason}")]
+    KubeadmDocuments { reason: String },
+}
