@@ -1,7 +1,8 @@
-//! The container engine calls that joinder needs, their types, and their errors, which are classified by what the caller can do about them.
+//! The container engine calls that joinder needs, and their types.
 
 use std::collections::BTreeMap;
-use std::io::{self, Write};
+use std::fmt;
+use std::io::Write;
 use std::net::Ipv4Addr;
 use std::path::Path;
 use std::pin::Pin;
@@ -10,47 +11,31 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
-use thiserror::Error;
 use tokio::io::AsyncWrite;
 
-use super::archive::{Tar, files};
+use super::archive::Tar;
+pub use super::archive::only_file;
+pub use super::error::Result;
 use super::label::Labels;
 pub use crate::sys::process::Pipe;
 
 /// The engine's description of itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: EngineInfo
 pub struct Engine {
     /// Name and version, `Docker 20.10.24`.
     pub name: String,
-    /// API version in use, `1.41`.
+    /// The version in use, `1.41`.
+    // RENAME: api_version
     pub api: String,
     /// `1` or `2`.
     pub cgroup_version: String,
     /// The architecture of its containers, with Go's names, `amd64`.
     pub arch: String,
-    /// The machine that it runs on.
     pub host: Host,
 }
 
-/// The machine that the engine runs on, as reported by the engine. Unknown values are empty or 0.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Host {
-    /// The kernel's release.
-    pub kernel: String,
-    /// The folder for images, containers and volumes.
-    pub store: String,
-    /// The file system of that folder: `extfs`, `xfs`, `btrfs`.
-    pub filesystem: String,
-    /// `cgroupfs`, `systemd` or `none`.
-    pub cgroup_driver: String,
-    /// Whether it runs rootless.
-    pub rootless: bool,
-    /// The process that listens on its socket, if it runs on this machine.
-    pub pid: Option<i32>,
-}
-
 impl Engine {
-    /// In one line.
     pub fn describe(&self) -> String {
         format!(
             "{} (API {}, cgroup v{})",
@@ -59,10 +44,29 @@ impl Engine {
     }
 }
 
+/// The machine that the engine runs on, as reported by the engine. Unknown values are empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+// RENAME: EngineHost
+pub struct Host {
+    /// The kernel's release.
+    pub kernel: String,
+    /// The folder for images, containers and volumes.
+    // RENAME: data_dir
+    pub store: String,
+    /// The file system of that folder: `extfs`, `xfs`, `btrfs`.
+    pub filesystem: String,
+    /// `cgroupfs`, `systemd` or `none`.
+    pub cgroup_driver: String,
+    // RENAME: is_rootless
+    pub rootless: bool,
+    /// The process that listens on its socket, if it runs on this machine.
+    pub pid: Option<i32>,
+}
+
 /// A container to create. Anything not set here uses the engine's defaults.
 #[derive(Clone, Debug, Default)]
 pub struct ContainerSpec {
-    /// Name and host name.
+    /// Also its host name.
     pub name: String,
     /// Image name or id.
     pub image: String,
@@ -98,17 +102,15 @@ pub struct ContainerSpec {
 /// An existing container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Container {
-    /// The engine's id.
     pub id: String,
-    /// Its name, without the leading slash.
+    /// Without the leading slash.
     pub name: String,
-    /// Its labels.
     pub labels: Labels,
     /// The image that it was created from, as named at that time.
     pub image: String,
     /// `created`, `running`, `paused`, `exited`, …
     pub state: String,
-    /// Exit code, if it has exited and the engine was asked for this container alone.
+    /// Only known if it has exited and the engine was asked for this container alone.
     pub exit_code: Option<i64>,
     /// Address in the first network that has one.
     pub address: Option<Ipv4Addr>,
@@ -119,11 +121,8 @@ pub struct Container {
 /// A bridge network to create.
 #[derive(Clone, Debug)]
 pub struct NetworkSpec {
-    /// Its name.
     pub name: String,
-    /// First three bytes of the /24.
     pub subnet: Subnet,
-    /// Labels.
     pub labels: Labels,
 }
 
@@ -132,21 +131,21 @@ pub struct NetworkSpec {
 pub struct Subnet(pub [u8; 3]);
 
 impl Subnet {
-    /// The address with this last byte.
-    pub fn host(self, last: u8) -> Ipv4Addr {
-        let [a, b, c] = self.0;
-        Ipv4Addr::new(a, b, c, last)
-    }
-
-    /// The subnet that holds an address.
+    // RENAME: containing
     pub fn of(address: Ipv4Addr) -> Self {
         let [a, b, c, _] = address.octets();
         Self([a, b, c])
     }
+
+    // RENAME: address
+    pub fn host(self, last_byte: u8) -> Ipv4Addr {
+        let [a, b, c] = self.0;
+        Ipv4Addr::new(a, b, c, last_byte)
+    }
 }
 
-impl std::fmt::Display for Subnet {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl fmt::Display for Subnet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/24", self.host(0))
     }
 }
@@ -154,9 +153,7 @@ impl std::fmt::Display for Subnet {
 /// An existing network.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Network {
-    /// Its name.
     pub name: String,
-    /// Its labels.
     pub labels: Labels,
     /// Its first IPv4 subnet in CIDR form.
     pub subnet: Option<String>,
@@ -165,9 +162,7 @@ pub struct Network {
 /// An existing volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Volume {
-    /// Its name.
     pub name: String,
-    /// Its labels.
     pub labels: Labels,
 }
 
@@ -178,177 +173,148 @@ pub struct Image {
     pub id: String,
     /// `name:tag` forms; empty for a dangling image.
     pub tags: Vec<String>,
-    /// Its labels.
     pub labels: Labels,
     /// Seconds since the epoch; 0 where unknown.
     pub created: i64,
-    /// The processor that it is for, in Go's words; empty where unknown.
+    /// The processor that it is for, with Go's names; empty where unknown.
     pub arch: String,
 }
 
-/// The progress of a pull.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: PullProgress
 pub struct Pulling {
-    /// The current action in the engine's words: `Downloading`, `Extracting`.
+    /// As the engine names it: `Downloading`, `Extracting`.
+    // RENAME: status
     pub doing: String,
-    /// Bytes done, over all layers.
+    /// Over all layers.
+    // RENAME: done_bytes
     pub done: u64,
-    /// Total bytes of the layers that were started.
+    /// Of the layers that were started.
+    // RENAME: total_bytes
     pub total: u64,
 }
 
-/// A process's output in pieces, which are not lines. Ends when the process ends.
+/// A process's output in chunks, which are not lines. Ends when the process ends.
+// RENAME: ExecOutputStream
 pub type Pieces = BoxStream<'static, Result<(Pipe, Bytes)>>;
 
 /// A process started in a container. Dropping it does not end the process: the engine has no call for that.
 pub struct Exec {
-    /// The engine's id.
     pub id: String,
     /// Its standard input.
     pub input: Pin<Box<dyn AsyncWrite + Send>>,
-    /// Its output.
     pub output: Pieces,
 }
 
 /// The engine. Errors name the object of the call. Removing something that does not exist succeeds.
 #[async_trait]
+// RENAME: ContainerEngine
 pub trait Runtime: Send + Sync {
     /// Whether a call timed out that may still create something. Only implementations with timeouts can know.
+    // RENAME: has_unanswered_creations
     fn has_open_calls(&self) -> bool {
         false
     }
 
-    /// Describes the engine.
+    // RENAME: info
     async fn engine(&self) -> Result<Engine>;
 
     /// Containers with all these labels (`key` or `key=value`), running or not.
+    // RENAME: list_containers
     async fn containers(&self, labels: &[String]) -> Result<Vec<Container>>;
-    /// One container by name; [`super::Fault::NotFound`] if it does not exist.
+
+    /// Fails with [`super::Fault::NotFound`] if it does not exist.
+    // RENAME: inspect_container
     async fn container(&self, name: &str) -> Result<Container>;
-    /// Creates a container without starting it.
+
+    /// Does not start it.
+    // RENAME: create_container
     async fn create(&self, spec: &ContainerSpec) -> Result<()>;
-    /// Starts a container; does nothing if it is running.
+
+    /// Does nothing if it is running.
+    // RENAME: start_container
     async fn start(&self, name: &str) -> Result<()>;
+
     /// Sends a signal (`SIGKILL`, `SIGHUP`, …) to the first process of a container.
+    // RENAME: signal_container
     async fn signal(&self, name: &str, signal: &str) -> Result<()>;
+
     /// Sends a container its stop signal, and KILL after `grace`; returns when it has ended. Does nothing if it has ended already.
+    // RENAME: stop_container
     async fn stop(&self, name: &str, grace: Duration) -> Result<()>;
+
     /// Freezes all processes of a container.
+    // RENAME: pause_container
     async fn pause(&self, name: &str) -> Result<()>;
-    /// Resumes a frozen container; does nothing if it is not frozen.
+
+    /// Does nothing if it is not frozen.
+    // RENAME: resume_container
     async fn resume(&self, name: &str) -> Result<()>;
+
     /// Kills and removes a container with its anonymous volumes.
+    // RENAME: remove_container
     async fn remove(&self, name: &str) -> Result<()>;
+
     /// The last lines of the first process's output.
+    // RENAME: container_logs
     async fn logs(&self, name: &str, lines: usize) -> Result<String>;
 
     /// Unpacks a tar archive to `/` in a container, running or not.
+    // RENAME: upload_archive
     async fn put(&self, name: &str, tar: Tar) -> Result<()>;
-    /// Writes a file or folder of a container to `to` as a tar archive.
-    async fn get(&self, name: &str, path: &str, to: &mut (dyn Write + Send)) -> Result<()>;
+
+    /// Writes a file or folder of a container to `writer` as a tar archive.
+    // RENAME: download_archive
+    async fn get(&self, name: &str, path: &str, writer: &mut (dyn Write + Send)) -> Result<()>;
+
     /// Starts a process in a running container.
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec>;
-    /// The exit code of an exec; `None` while it runs.
+
+    /// `None` while it runs.
+    // RENAME: exec_exit_code
     async fn exec_code(&self, id: &str) -> Result<Option<i64>>;
 
     /// Networks with all these labels; all networks if the list is empty.
+    // RENAME: list_networks
     async fn networks(&self, labels: &[String]) -> Result<Vec<Network>>;
-    /// Creates a network; [`super::Fault::SubnetTaken`] if the subnet overlaps with another one.
+
+    /// Fails with [`super::Fault::SubnetTaken`] if the subnet overlaps with another one.
     async fn create_network(&self, spec: &NetworkSpec) -> Result<()>;
-    /// Removes a network.
+
     async fn remove_network(&self, name: &str) -> Result<()>;
+
     /// Volumes with all these labels.
+    // RENAME: list_volumes
     async fn volumes(&self, labels: &[String]) -> Result<Vec<Volume>>;
-    /// Removes a volume.
+
     async fn remove_volume(&self, name: &str) -> Result<()>;
 
     /// Images with all these labels.
+    // RENAME: list_images
     async fn images(&self, labels: &[String]) -> Result<Vec<Image>>;
-    /// One image by name or id; `None` if it does not exist.
+
+    /// An image by name or id; `None` if it does not exist.
+    // RENAME: inspect_image
     async fn image(&self, name: &str) -> Result<Option<Image>>;
+
     /// Loads a `docker save` archive from a file.
+    // RENAME: load_image
     async fn load(&self, archive: &Path) -> Result<()>;
+
     /// Builds and names an image from a build context with a `Dockerfile`, using the engine's builder. Returns the builder's output.
+    // RENAME: build_image
     async fn build(&self, name: &str, context: Tar) -> Result<String>;
+
     /// Pulls an image, with the credentials of `docker login`. The engine uses its own proxies.
-    async fn pull(&self, name: &str, progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()>;
+    // RENAME: pull_image
+    async fn pull(&self, name: &str, on_progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()>;
+
     /// Removes an image's name; the last name also removes the image.
     async fn remove_image(&self, name: &str) -> Result<()>;
 }
 
-/// Reads the file in a tar archive that contains only one.
-///
-/// # Errors
-/// If the archive is invalid or contains no file.
-pub fn only_file(tar: &[u8]) -> io::Result<Vec<u8>> {
-    let file = files(tar)?.into_iter().next();
-    file.map(|(_, bytes)| bytes)
-        .ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the archive contains no file"))
-}
-
-/// The last `most` lines of a text.
-pub fn last_lines(text: &str, most: usize) -> String {
+pub fn last_lines(text: &str, max_lines: usize) -> String {
     let lines: Vec<&str> = text.lines().collect();
-    lines[lines.len().saturating_sub(most)..].join("\n")
+    let first = lines.len().saturating_sub(max_lines);
+    lines[first..].join("\n")
 }
-
-/// The kind of a failed engine call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fault {
-    /// Nothing listens on the engine's socket, or the connection was lost.
-    Unreachable,
-    /// This user has no access to the engine.
-    Denied,
-    /// The engine is too old for joinder.
-    TooOld,
-    /// No such container, network, volume, image or exec; or a registry does not give the image to this user.
-    NotFound,
-    /// The name is taken.
-    NameTaken,
-    /// The host port is taken.
-    PortTaken,
-    /// The subnet overlaps with another network, or it has no free address.
-    SubnetTaken,
-    /// No answer in time. The call may still have been executed.
-    Late,
-    /// Anything else.
-    Other,
-}
-
-/// A failed engine call: the action, its object, and the engine's message.
-#[derive(Debug, Error)]
-#[error("cannot {op} {target}: {said}{}", hint(*.fault))]
-pub struct RuntimeError {
-    /// The action, as a verb phrase: `create container`. Empty until [`super::timeouts::limited`] has set it and the object.
-    pub op: &'static str,
-    /// The object of the action.
-    pub target: String,
-    /// The engine's message.
-    pub said: String,
-    /// The kind of failure.
-    pub fault: Fault,
-}
-
-impl RuntimeError {
-    /// Whether the call failed in this way.
-    pub fn is(&self, fault: Fault) -> bool {
-        self.fault == fault
-    }
-}
-
-fn hint(fault: Fault) -> &'static str {
-    match fault {
-        Fault::Unreachable => {
-            "\nhint: is the engine running? Start it (`systemctl start docker`, or `dockerd &` where there is no init system), or name its socket in DOCKER_HOST"
-        }
-        Fault::Denied => {
-            "\nhint: this user may not talk to the engine: run as root, or join the group that owns the socket (`usermod -aG docker USER`, then log in again)"
-        }
-        Fault::TooOld => "\nhint: joinder needs Docker 20.10 (API 1.41) or newer",
-        Fault::Late => "\nhint: the engine did not answer in time and may still execute the call",
-        _ => "",
-    }
-}
-
-/// The result of an engine call.
-pub type Result<T, E = RuntimeError> = std::result::Result<T, E>;

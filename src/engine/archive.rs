@@ -1,168 +1,155 @@
-//! Tar archives for [`super::Runtime::put`].
+//! Tar archives, in which files travel into and out of containers.
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::path::Path;
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use tar::{Builder, EntryType, Header};
+use tokio::io::AsyncReadExt;
 use tokio_util::io::ReaderStream;
 
-/// Size of the pieces in which files are read.
-const CHUNK: usize = 256 << 10;
+const READ_CHUNK_BYTES: usize = 256 << 10;
 /// Files are padded to a multiple of this size.
-const BLOCK: u64 = 512;
+const TAR_BLOCK_BYTES: u64 = 512;
 
 /// Builds a tar archive: files belong to root and have a fixed time; folders are created as needed.
+///
+/// Paths in the archive are absolute. Adding an entry fails if its path does not fit into a tar header.
+// RENAME: TarBuilder
 pub struct Archive {
-    sealed: Vec<Part>,
-    tar: Builder<Vec<u8>>,
-    dirs: BTreeSet<String>,
+    finished_segments: Vec<Segment>,
+    /// The bytes after the last finished segment.
+    builder: Builder<Vec<u8>>,
+    added_dirs: BTreeSet<String>,
 }
 
 /// A finished archive. Large files, mainly joinder itself, stay on disk until they are sent: sending to many nodes in parallel must not
 /// need many copies in memory.
-pub struct Tar(Vec<Part>);
+pub struct Tar(Vec<Segment>);
 
-enum Part {
+enum Segment {
     Bytes(Bytes),
-    /// The size of a file, which is already open so that it cannot be replaced.
-    File(File, u64),
+    /// The file is already open, so that it cannot be replaced.
+    File {
+        file: File,
+        size: u64,
+    },
 }
 
 impl Default for Archive {
     fn default() -> Self {
         Self {
-            sealed: Vec::new(),
-            tar: Builder::new(Vec::new()),
-            dirs: BTreeSet::new(),
+            finished_segments: Vec::new(),
+            builder: Builder::new(Vec::new()),
+            added_dirs: BTreeSet::new(),
         }
     }
 }
 
 impl Archive {
-    /// Adds a file at an absolute path.
-    ///
-    /// # Errors
-    /// If the path does not fit into a tar header.
+    // RENAME: add_file
     pub fn file(&mut self, path: &str, mode: u32, bytes: &[u8]) -> io::Result<()> {
-        let path = self.parents(path)?;
-        self.tar.append_data(
-            &mut header(EntryType::Regular, mode, bytes.len() as u64),
-            path,
-            bytes,
-        )
+        let path = path.trim_start_matches('/');
+        self.add_parent_dirs(path)?;
+        append_bytes(&mut self.builder, path, mode, bytes)
     }
 
-    /// Adds a copy of a local file at an absolute path.
-    ///
-    /// # Errors
-    /// If it cannot be opened, or the path does not fit into a tar header.
-    pub fn copy(&mut self, path: &str, mode: u32, from: &Path) -> io::Result<()> {
-        let named = |e: io::Error| io::Error::new(e.kind(), format!("{}: {e}", from.display()));
-        let file = File::open(from).map_err(named)?;
-        let size = file.metadata().map_err(named)?.len();
-        let path = self.parents(path)?;
-        self.tar.append_data(
-            &mut header(EntryType::Regular, mode, size),
-            path,
-            io::empty(),
-        )?;
-        self.sealed
-            .push(Part::Bytes(std::mem::take(self.tar.get_mut()).into()));
-        self.sealed.push(Part::File(file, size));
-        self.tar
-            .get_mut()
-            .extend((size..size.next_multiple_of(BLOCK)).map(|_| 0));
+    /// Opens `source` now, but only reads it when the archive is sent.
+    // RENAME: add_local_file
+    pub fn copy(&mut self, path: &str, mode: u32, source: &Path) -> io::Result<()> {
+        let file = File::open(source).map_err(|error| error_with_path(&error, source))?;
+        let size = file
+            .metadata()
+            .map_err(|error| error_with_path(&error, source))?
+            .len();
+
+        let path = path.trim_start_matches('/');
+        self.add_parent_dirs(path)?;
+        let mut header = fixed_header(EntryType::Regular, mode, size);
+        self.builder.append_data(&mut header, path, io::empty())?;
+
+        let bytes_before_file = std::mem::take(self.builder.get_mut());
+        self.finished_segments
+            .push(Segment::Bytes(bytes_before_file.into()));
+        self.finished_segments.push(Segment::File { file, size });
+
+        let padding = size..size.next_multiple_of(TAR_BLOCK_BYTES);
+        self.builder.get_mut().extend(padding.map(|_| 0));
         Ok(())
     }
 
-    /// Adds a symbolic link at an absolute path.
-    ///
-    /// # Errors
-    /// If a path does not fit into a tar header.
-    pub fn link(&mut self, path: &str, to: &str) -> io::Result<()> {
-        let path = self.parents(path)?;
-        self.tar
-            .append_link(&mut header(EntryType::Symlink, 0o777, 0), path, to)
+    // RENAME: add_symlink
+    pub fn link(&mut self, path: &str, target: &str) -> io::Result<()> {
+        let path = path.trim_start_matches('/');
+        self.add_parent_dirs(path)?;
+        append_symlink(&mut self.builder, path, target)
     }
 
-    /// The finished archive.
-    ///
-    /// # Errors
     /// Does not fail in practice: it is written to memory.
     pub fn finish(self) -> io::Result<Tar> {
-        let mut parts = self.sealed;
-        parts.push(Part::Bytes(self.tar.into_inner()?.into()));
-        Ok(Tar(parts))
+        let mut segments = self.finished_segments;
+        segments.push(Segment::Bytes(self.builder.into_inner()?.into()));
+        Ok(Tar(segments))
     }
 
-    /// Adds the parent folders, except those that every image has: an entry for `/etc` would reset its mode.
-    fn parents(&mut self, path: &str) -> io::Result<String> {
-        let path = path.trim_start_matches('/').to_owned();
+    fn add_parent_dirs(&mut self, path: &str) -> io::Result<()> {
         for (end, _) in path.match_indices('/') {
             let dir = &path[..end];
-            if (dir.contains('/') || dir == "kind") && self.dirs.insert(dir.to_owned()) {
-                self.tar.append_data(
-                    &mut header(EntryType::Directory, 0o755, 0),
-                    format!("{dir}/"),
-                    io::empty(),
-                )?;
+            // an entry for `/etc` would reset its mode
+            let is_in_every_image = !dir.contains('/') && dir != "kind";
+            if !is_in_every_image && self.added_dirs.insert(dir.to_owned()) {
+                append_dir(&mut self.builder, dir)?;
             }
         }
-        Ok(path)
+        Ok(())
     }
 }
 
 impl From<Vec<u8>> for Tar {
-    fn from(tar: Vec<u8>) -> Self {
-        Self(vec![Part::Bytes(tar.into())])
+    fn from(bytes: Vec<u8>) -> Self {
+        Self(vec![Segment::Bytes(bytes.into())])
     }
 }
 
 impl Tar {
-    /// An archive with only this file, see [`Archive::file`].
-    ///
-    /// # Errors
-    /// If the path does not fit into a tar header.
+    // RENAME: with_single_file
     pub fn of_file(path: &str, mode: u32, bytes: &[u8]) -> io::Result<Self> {
         let mut archive = Archive::default();
         archive.file(path, mode, bytes)?;
         archive.finish()
     }
 
-    /// The archive's bytes, piece by piece.
-    pub fn stream(self) -> impl Stream<Item = io::Result<Bytes>> + Send {
-        stream::iter(self.0).flat_map(|part| match part {
-            Part::Bytes(bytes) => stream::iter([Ok(bytes)]).left_stream(),
-            Part::File(file, size) => {
-                use tokio::io::AsyncReadExt;
-                ReaderStream::with_capacity(tokio::fs::File::from_std(file).take(size), CHUNK)
-                    .right_stream()
+    pub fn into_stream(self) -> impl Stream<Item = io::Result<Bytes>> + Send {
+        stream::iter(self.0).flat_map(|segment| match segment {
+            Segment::Bytes(bytes) => stream::iter([Ok(bytes)]).left_stream(),
+            Segment::File { file, size } => {
+                let reader = tokio::fs::File::from_std(file).take(size);
+                ReaderStream::with_capacity(reader, READ_CHUNK_BYTES).right_stream()
             }
         })
     }
 
-    /// All bytes of the archive.
-    ///
-    /// # Errors
-    /// If a local file cannot be read.
+    /// Fails if a local file cannot be read.
+    // RENAME: into_bytes
     pub fn read(self) -> io::Result<Vec<u8>> {
-        let mut whole = Vec::new();
-        for part in self.0 {
-            match part {
-                Part::Bytes(bytes) => whole.extend(bytes),
-                Part::File(file, size) => file.take(size).read_to_end(&mut whole).map(drop)?,
+        let mut archive = Vec::new();
+        for segment in self.0 {
+            match segment {
+                Segment::Bytes(bytes) => archive.extend(bytes),
+                Segment::File { file, size } => {
+                    file.take(size).read_to_end(&mut archive)?;
+                }
             }
         }
-        Ok(whole)
+        Ok(archive)
     }
 }
 
 /// The header of an entry that belongs to root and has a fixed time.
-pub(crate) fn header(kind: EntryType, mode: u32, size: u64) -> Header {
+pub(crate) fn fixed_header(kind: EntryType, mode: u32, size: u64) -> Header {
     let mut header = Header::new_gnu();
     header.set_entry_type(kind);
     header.set_mode(mode);
@@ -174,8 +161,36 @@ pub(crate) fn header(kind: EntryType, mode: u32, size: u64) -> Header {
     header
 }
 
-/// The regular files of an archive, with their absolute paths.
-pub fn files(tar: &[u8]) -> io::Result<Vec<(String, Vec<u8>)>> {
+pub(crate) fn append_bytes(
+    builder: &mut Builder<impl Write>,
+    path: &str,
+    mode: u32,
+    bytes: &[u8],
+) -> io::Result<()> {
+    let mut header = fixed_header(EntryType::Regular, mode, bytes.len() as u64);
+    builder.append_data(&mut header, path, bytes)
+}
+
+pub(crate) fn append_dir(builder: &mut Builder<impl Write>, path: &str) -> io::Result<()> {
+    let mut header = fixed_header(EntryType::Directory, 0o755, 0);
+    builder.append_data(&mut header, format!("{path}/"), io::empty())
+}
+
+pub(crate) fn append_symlink(
+    builder: &mut Builder<impl Write>,
+    path: &str,
+    target: &str,
+) -> io::Result<()> {
+    let mut header = fixed_header(EntryType::Symlink, 0o777, 0);
+    builder.append_link(&mut header, path, target)
+}
+
+pub(crate) fn error_with_path(error: &io::Error, path: &Path) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+/// The absolute paths and the contents of an archive's regular files.
+pub fn read_files(tar: &[u8]) -> io::Result<Vec<(String, Vec<u8>)>> {
     let mut files = Vec::new();
     for entry in tar::Archive::new(tar).entries()? {
         let mut entry = entry?;
@@ -188,34 +203,47 @@ pub fn files(tar: &[u8]) -> io::Result<Vec<(String, Vec<u8>)>> {
     Ok(files)
 }
 
+/// The contents of the file in an archive that has only one.
+// RENAME: read_single_file
+pub fn only_file(tar: &[u8]) -> io::Result<Vec<u8>> {
+    match read_files(tar)?.into_iter().next() {
+        Some((_, bytes)) => Ok(bytes),
+        None => Err(io::Error::new(
+            io::ErrorKind::NotFound,
+            "the archive contains no file",
+        )),
+    }
+}
+
+#[cfg(test)]
+pub(crate) fn entry_paths(tar: &[u8]) -> Vec<String> {
+    let mut paths = Vec::new();
+    for entry in tar::Archive::new(tar).entries().expect("a tar") {
+        let entry = entry.expect("an entry");
+        paths.push(entry.path().expect("a path").display().to_string());
+    }
+    paths
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn lists_the_folders_it_needs_once_and_no_top_folder() {
+    fn parent_folders_are_added_once_except_top_folders() {
         let mut archive = Archive::default();
         archive
             .file("/etc/cni/net.d/10-pods.conflist", 0o644, b"{}")
-            .expect("added");
+            .unwrap();
         archive
             .file("/etc/cni/net.d/20.conflist", 0o644, b"{}")
-            .expect("added");
-        archive.link("/kind/a", "/usr/bin/a").expect("added");
-        let bytes = archive.finish().expect("finished").read().expect("read");
-        let names: Vec<String> = tar::Archive::new(&bytes[..])
-            .entries()
-            .expect("a tar")
-            .map(|e| {
-                e.expect("an entry")
-                    .path()
-                    .expect("a path")
-                    .display()
-                    .to_string()
-            })
-            .collect();
+            .unwrap();
+        archive.link("/kind/a", "/usr/bin/a").unwrap();
+
+        let bytes = archive.finish().unwrap().read().unwrap();
+
         assert_eq!(
-            names,
+            entry_paths(&bytes),
             [
                 "etc/cni/",
                 "etc/cni/net.d/",
@@ -226,34 +254,37 @@ mod tests {
             ]
         );
     }
-    #[tokio::test]
-    async fn a_file_of_this_machine_is_in_it_as_if_it_had_been_read_before() {
-        let dir = tempfile::tempdir().expect("a folder");
-        for size in [0, 1, 512, 700_000] {
-            let from = dir.path().join("program");
-            let bytes = vec![7; size];
-            std::fs::write(&from, &bytes).expect("written");
-            let copied = || {
-                let mut archive = Archive::default();
-                archive.file("/kind/a", 0o644, b"before").expect("added");
-                archive.copy("/kind/program", 0o755, &from).expect("added");
-                archive.file("/kind/b", 0o644, b"behind").expect("added");
-                archive.finish().expect("finished")
-            };
-            let mut archive = Archive::default();
-            archive.file("/kind/a", 0o644, b"before").expect("added");
-            archive.file("/kind/program", 0o755, &bytes).expect("added");
-            archive.file("/kind/b", 0o644, b"behind").expect("added");
-            let whole = archive.finish().expect("finished").read().expect("read");
 
-            assert!(copied().read().expect("read") == whole, "{size}");
-            let pieces: Vec<Bytes> = copied()
-                .stream()
-                .map(|piece| piece.expect("a piece"))
-                .collect()
-                .await;
-            assert!(pieces.concat() == whole, "{size}");
-            assert!(pieces.iter().all(|piece| piece.len() <= CHUNK), "{size}");
+    /// An archive with two small files, and between them whatever `add_entry` adds.
+    fn archive_around(add_entry: impl FnOnce(&mut Archive) -> io::Result<()>) -> Tar {
+        let mut archive = Archive::default();
+        archive.file("/kind/a", 0o644, b"before").unwrap();
+        add_entry(&mut archive).unwrap();
+        archive.file("/kind/b", 0o644, b"after").unwrap();
+        archive.finish().unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_local_file_gives_the_same_archive_as_its_bytes() {
+        let dir = tempfile::tempdir().unwrap();
+        let source = dir.path().join("program");
+
+        for size in [0, 1, 512, 700_000] {
+            let bytes = vec![7; size];
+            std::fs::write(&source, &bytes).unwrap();
+            let in_memory = archive_around(|archive| archive.file("/kind/program", 0o755, &bytes));
+            let expected = in_memory.read().unwrap();
+
+            let to_read = archive_around(|archive| archive.copy("/kind/program", 0o755, &source));
+            assert!(to_read.read().unwrap() == expected, "{size}");
+
+            let to_stream = archive_around(|archive| archive.copy("/kind/program", 0o755, &source));
+            let chunks: Vec<Bytes> = to_stream.into_stream().map(Result::unwrap).collect().await;
+            assert!(chunks.concat() == expected, "{size}");
+            assert!(
+                chunks.iter().all(|chunk| chunk.len() <= READ_CHUNK_BYTES),
+                "{size}"
+            );
         }
     }
 }

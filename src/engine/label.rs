@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
+
 use crate::sys::clock::Stamp;
 use crate::sys::owner::{Owner, machine_fingerprint};
 
@@ -29,12 +31,11 @@ pub const ETCD: &str = "io.joinder.etcd";
 pub const IMAGE: &str = "io.joinder.image";
 /// Digest of the plan from which an image was built.
 pub const PLAN: &str = "io.joinder.plan";
-
-/// A random word for each variant of a node image, used to find what a failed build left behind.
+/// A random id for each variant of a node image, used to find what a failed build left behind.
 pub const VARIANT: &str = "io.joinder.variant";
 
 /// The labels that kind and kinder search for: the cluster's name and the role, with their old and new keys.
-const KINDS: [(&str, &str); 2] = [
+const KIND_KEYS: [(&str, &str); 2] = [
     ("io.x-k8s.kind.cluster", "io.x-k8s.kind.role"),
     ("io.k8s.sigs.kind.cluster", "io.k8s.sigs.kind.role"),
 ];
@@ -48,10 +49,11 @@ pub enum Lifetime {
     /// Belongs to this process; `gc` removes it once the process has ended.
     Process,
     /// Exists until it is deleted by name.
+    // RENAME: UntilDeleted
     Kept,
 }
 
-/// Labels from their keys and values.
+// RENAME: from_pairs
 pub fn of<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
     pairs
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
@@ -59,20 +61,20 @@ pub fn of<const N: usize>(pairs: [(&str, &str); N]) -> Labels {
 }
 
 /// The labels of everything in one run and cluster.
+// RENAME: for_cluster
 pub fn common(run: &str, cluster: &str, lifetime: Lifetime) -> Labels {
-    let mut labels = of([
-        (RUN, run),
-        (CLUSTER, cluster),
-        (CREATED, &Stamp::now().wall.to_string()),
-    ]);
+    let now = Stamp::now().wall.to_string();
+    let mut labels = of([(RUN, run), (CLUSTER, cluster), (CREATED, &now)]);
+
     if lifetime == Lifetime::Process {
         labels.insert(OWNER.to_owned(), Owner::current().to_string());
-        labels.extend(machine_fingerprint().map(|machine| (MACHINE.to_owned(), machine)));
+        if let Some(fingerprint) = machine_fingerprint() {
+            labels.insert(MACHINE.to_owned(), fingerprint);
+        }
     }
     labels
 }
 
-/// `labels` with a role added.
 #[must_use]
 pub fn with_role(mut labels: Labels, role: &str) -> Labels {
     labels.insert(ROLE.to_owned(), role.to_owned());
@@ -81,12 +83,18 @@ pub fn with_role(mut labels: Labels, role: &str) -> Labels {
 
 /// `labels` plus those of kind's and kinder's nodes, so that their commands find the node.
 #[must_use]
+// RENAME: with_kind_labels
 pub fn with_kinds(mut labels: Labels, cluster: &str, role: &str) -> Labels {
-    for (of_cluster, of_role) in KINDS {
-        labels.insert(of_cluster.to_owned(), cluster.to_owned());
-        labels.insert(of_role.to_owned(), role.to_owned());
+    for (cluster_key, role_key) in KIND_KEYS {
+        labels.insert(cluster_key.to_owned(), cluster.to_owned());
+        labels.insert(role_key.to_owned(), role.to_owned());
     }
     labels
+}
+
+/// `None` if the label is missing or damaged.
+pub(crate) fn creation_time(labels: &Labels) -> Option<Timestamp> {
+    labels.get(CREATED)?.parse().ok()
 }
 
 #[cfg(test)]
@@ -94,20 +102,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_kind_looks_for_is_on_it_under_both_names() {
+    fn kind_finds_a_node_by_its_old_and_new_keys() {
         let labels = with_kinds(Labels::new(), "a", "worker");
-        let wanted = [
-            "io.k8s.sigs.kind.cluster=a",
-            "io.k8s.sigs.kind.role=worker",
-            "io.x-k8s.kind.cluster=a",
-            "io.x-k8s.kind.role=worker",
-        ];
-        assert_eq!(
-            labels
-                .iter()
-                .map(|(key, value)| format!("{key}={value}"))
-                .collect::<Vec<_>>(),
-            wanted
-        );
+
+        let expected = of([
+            ("io.k8s.sigs.kind.cluster", "a"),
+            ("io.k8s.sigs.kind.role", "worker"),
+            ("io.x-k8s.kind.cluster", "a"),
+            ("io.x-k8s.kind.role", "worker"),
+        ]);
+        assert_eq!(labels, expected);
     }
 }

@@ -5,6 +5,7 @@
 pub mod api;
 pub mod archive;
 pub mod docker;
+mod error;
 pub mod label;
 pub mod ownership;
 pub mod timeouts;
@@ -15,7 +16,8 @@ pub mod timeouts;
 pub mod fake;
 
 pub use api::{
-    Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pieces, Pulling,
-    Runtime, RuntimeError, Volume,
+    Container, ContainerSpec, Engine, Exec, Image, Network, NetworkSpec, Pieces, Pulling, Runtime,
+    Volume,
 };
 pub use archive::{Archive, Tar};
+pub use error::{Fault, RuntimeError};

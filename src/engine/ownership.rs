@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::Container;
+use super::api::Container;
 use super::label::{self, Labels};
 use crate::sys::owner::{Liveness, Owner, Uncertainty, boot_time, machine_fingerprint};
 
@@ -12,7 +12,6 @@ const STOPPED_STATES: [&str; 4] = ["created", "exited", "stopped", "dead"];
 /// Whether the owner of an object with these labels still runs; `None` if it has no owner. `containers` must include all of that owner.
 pub fn owner_liveness(labels: &Labels, containers: &[Container]) -> Option<Liveness> {
     let owner = labels.get(label::OWNER)?;
-    let is_active = |container: &Container| !STOPPED_STATES.contains(&container.state.as_str());
     let has_active_container = containers
         .iter()
         .filter(|container| container.labels.get(label::OWNER) == Some(owner))
@@ -23,6 +22,10 @@ pub fn owner_liveness(labels: &Labels, containers: &[Container]) -> Option<Liven
         boot_time: boot_time(),
     };
     Some(machine.judge_owner(owner, labels, has_active_container))
+}
+
+fn is_active(container: &Container) -> bool {
+    !STOPPED_STATES.contains(&container.state.as_str())
 }
 
 /// The machine that this process runs on.
@@ -36,10 +39,7 @@ impl Machine {
         let Ok(owner) = owner.parse::<Owner>() else {
             return Liveness::Unknown(Uncertainty::Unidentified);
         };
-        let is_same_machine = labels
-            .get(label::MACHINE)
-            .zip(self.fingerprint.as_ref())
-            .map(|(theirs, ours)| theirs == ours);
+        let is_same_machine = self.is_named_in(labels);
 
         // A clone may have our fingerprint, so the rest must fit a restart too, which stops all containers.
         let has_restarted =
@@ -54,13 +54,16 @@ impl Machine {
         }
     }
 
+    /// `None` if the labels or this machine have no fingerprint.
+    fn is_named_in(&self, labels: &Labels) -> Option<bool> {
+        Some(labels.get(label::MACHINE)? == self.fingerprint.as_ref()?)
+    }
+
     fn has_booted_after(&self, labels: &Labels) -> bool {
-        let created = labels
-            .get(label::CREATED)
-            .and_then(|time| time.parse::<Timestamp>().ok());
-        created
-            .zip(self.boot_time)
-            .is_some_and(|(created, booted)| created < booted)
+        match (label::creation_time(labels), self.boot_time) {
+            (Some(created), Some(booted)) => created < booted,
+            _ => false,
+        }
     }
 }
 
@@ -82,9 +85,9 @@ mod tests {
 
     fn labels(fingerprint: Option<&str>, created: &str) -> Labels {
         let mut labels = label::of([(label::CREATED, created)]);
-        labels.extend(
-            fingerprint.map(|fingerprint| (label::MACHINE.to_owned(), fingerprint.to_owned())),
-        );
+        if let Some(fingerprint) = fingerprint {
+            labels.insert(label::MACHINE.to_owned(), fingerprint.to_owned());
+        }
         labels
     }
 

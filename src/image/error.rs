@@ -1,246 +1,321 @@
 //! Errors about images.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
+use tokio::task::JoinError;
 
+use super::release::error::ReleaseError;
 use crate::engine::RuntimeError;
+use crate::sys::stop::Stop;
 use crate::sys::wait::WaitError;
 
 /// An error about images. Each says what was tried, on what, why it failed and, if known, what to do.
+///
+/// An `action` is a verb phrase that follows "cannot".
 #[derive(Debug, Error)]
 pub enum ImageError {
-    /// An invalid version or name.
     #[error("{what} {given:?} cannot be used: {why}\nhint: write it like {like}")]
+    // RENAME: InvalidVersionOrName
     Version {
-        /// The subject of the version or name.
+        // RENAME: subject
         what: &'static str,
-        /// The given text.
         given: String,
-        /// Why it is invalid.
+        // RENAME: reason
         why: &'static str,
-        /// A valid example.
+        // RENAME: example
         like: &'static str,
     },
-    /// A file or a complete source that is not available.
-    #[error("cannot get {what}: {why}")]
-    Source {
-        /// The name of the file or source.
-        what: String,
-        /// The reason.
-        why: String,
+
+    /// The `reason` is usually the registry's answer.
+    #[error("cannot get {image}: {reason}")]
+    Pull { image: String, reason: String },
+
+    /// The `subject` is a file of a release, or the source of all of them.
+    #[error("cannot get {subject}: {source}")]
+    Release {
+        subject: String,
+        source: Box<ReleaseError>,
     },
-    /// An image that is not in the engine, and cannot be got.
-    #[error("no {what} in the container engine{}\nhint: {hint}", .why.as_ref().map(|why| format!(", and {why}")).unwrap_or_default())]
+
+    #[error("no {description} in the container engine{}\nhint: {hint}", and_reason(.reason.as_deref()))]
     Missing {
-        /// A description of the image.
-        what: String,
+        description: String,
         /// Why it cannot be pulled or derived, if that was tried.
-        why: Option<String>,
-        /// What to do.
+        reason: Option<String>,
         hint: String,
     },
+
     /// An image of which no nodes can be made.
-    #[error("{why}\nhint: {hint}")]
-    Unusable {
-        /// What is wrong with it.
-        why: String,
-        /// What to do.
-        hint: String,
-    },
+    #[error("{reason}\nhint: {hint}")]
+    Unusable { reason: String, hint: String },
+
     /// A mistake in the list of published images.
     #[error(
-        "{place}: {why}\nhint: each line of the file in JOINDER_IMAGES is a node image, as in mirror.example/kindest/node:v1.36.4, \
+        "{location}: {reason}\nhint: each line of the file in JOINDER_IMAGES is a node image, as in mirror.example/kindest/node:v1.36.4, \
          or the repository of etcd's images, as in mirror.example/etcd"
     )]
-    List {
+    InvalidList {
         /// The file, with the line if there is one.
-        place: String,
-        /// What is wrong.
-        why: String,
+        location: String,
+        reason: String,
     },
-    /// A command failed.
-    #[error("cannot {op}: `{command}` ended with {status}{}{}", tail(.said), hint(.said))]
+
+    #[error("cannot build images on this machine:\n  - {}", .problems.join("\n  - "))]
+    UnmetRequirements { problems: Vec<String> },
+
+    /// A user's folder with binaries of Kubernetes or etcd.
+    #[error("{} cannot be a source of {product}:\n  - {}", .folder.display(), .problems.join("\n  - "))]
+    InvalidBinaries {
+        folder: PathBuf,
+        product: &'static str,
+        problems: Vec<String>,
+    },
+
+    #[error("{} is not the source of Cluster API: it has no manager and no config/crd", .folder.display())]
+    NotClusterApi { folder: PathBuf },
+
+    #[error(
+        "cannot ask apt for etcd-server: apt-cache: {0}; --source debian needs a Debian machine"
+    )]
+    AptUnavailable(#[source] io::Error),
+
+    #[error(
+        "cannot ask apt for etcd-server: no version is available: {output:?}; try apt-get update"
+    )]
+    NoAptCandidate { output: String },
+
+    #[error(
+        "cannot download a Go module: `go mod download -json {query}` said {output:?}: {source}"
+    )]
+    InvalidGoOutput {
+        query: String,
+        output: String,
+        source: serde_json::Error,
+    },
+
+    #[error("{module} {version} is not available as a Go module: {reason}\nhint: available versions are {}", .available.join(", "))]
+    UnknownModuleVersion {
+        module: &'static str,
+        version: String,
+        reason: String,
+        available: Vec<String>,
+    },
+
+    #[error(
+        "cannot read `kubeadm config images list`: it names no image for {component}; it said {output:?}"
+    )]
+    IncompleteImageList {
+        component: &'static str,
+        output: String,
+    },
+
+    #[error("cannot {action}: it ended with exit code {code}")]
+    ContainerFailed { action: &'static str, code: i64 },
+
+    #[error("cannot {action}: `{command}` ended with {status}{}{}", indented_output(.output), hint_for_output(.output))]
     Command {
-        /// Its purpose, as a verb phrase.
-        op: String,
-        /// The command line.
+        action: String,
         command: String,
-        /// How it ended.
         status: String,
-        /// The end of its output.
-        said: String,
+        /// Only its end.
+        output: String,
     },
-    /// A file system error.
-    #[error("cannot {op} {}: {source}{}", .path.display(), io_hint(.source))]
+
+    #[error("cannot {action} {}: {source}{}", .path.display(), hint_for_io(.source))]
     Io {
-        /// The action.
-        op: &'static str,
-        /// Its path.
+        action: &'static str,
         path: PathBuf,
-        /// The cause.
-        #[source]
-        source: std::io::Error,
+        source: io::Error,
     },
-    /// An engine error.
-    #[error("cannot {op}: {source}{}", engine_hint(.source))]
+
+    #[error("cannot {action}: {source}{}", hint_for_engine(.source))]
     Engine {
-        /// The action.
-        op: &'static str,
-        /// The cause.
-        #[source]
+        action: &'static str,
         source: RuntimeError,
     },
-    /// A wait that failed.
-    #[error("cannot {op}: {source}")]
+
+    #[error("cannot {action}: {source}")]
     Wait {
-        /// The action.
-        op: &'static str,
-        /// The cause.
-        #[source]
+        action: &'static str,
         source: WaitError,
     },
+
+    #[error("a part of the build was given up: {0}")]
+    Thread(#[source] JoinError),
+
     /// A stop was requested. Finished stages stay in the cache.
     #[error("stopped during: {stage}")]
-    Stopped {
-        /// The stage that was being built.
-        stage: String,
-    },
-    /// Anything else; contains the whole message.
-    #[error("{0}")]
-    Other(String),
+    Stopped { stage: String },
+
     /// An error, and resources that could not be removed after it.
-    #[error("{error}\nleft behind: {}", .left.join(", "))]
-    Left {
-        /// The original error.
+    #[error("{error}\nleft behind: {}", .leftovers.join(", "))]
+    WithLeftovers {
         error: Box<ImageError>,
-        /// The remaining resources.
-        left: Vec<String>,
+        leftovers: Vec<String>,
     },
 }
 
 impl ImageError {
+    pub(super) fn stopped(stage: impl Into<String>) -> Self {
+        Self::Stopped {
+            stage: stage.into(),
+        }
+    }
+
+    pub(super) fn release(subject: &(impl ToString + ?Sized), source: ReleaseError) -> Self {
+        Self::Release {
+            subject: subject.to_string(),
+            source: Box::new(source),
+        }
+    }
+
+    /// Adds what could not be removed after the error, if there is anything.
+    pub(super) fn with_leftovers(self, leftovers: &[String]) -> Self {
+        if leftovers.is_empty() {
+            return self;
+        }
+        Self::WithLeftovers {
+            error: Box::new(self),
+            leftovers: leftovers.to_vec(),
+        }
+    }
+
     /// Whether it was a stop and not a failure.
     pub fn is_stop(&self) -> bool {
         match self {
-            Self::Stopped { .. }
-            | Self::Wait {
-                source: WaitError::Stopped { .. },
-                ..
-            } => true,
-            Self::Left { error, .. } => error.is_stop(),
+            Self::Stopped { .. } => true,
+            Self::Wait { source, .. } => matches!(source, WaitError::Stopped { .. }),
+            Self::WithLeftovers { error, .. } => error.is_stop(),
             _ => false,
         }
     }
 }
 
-/// Says in a file system error what was done with which path.
-pub(crate) trait OnPath<T> {
-    /// `op` is a verb phrase.
-    fn on(self, op: &'static str, path: &Path) -> Result<T, ImageError>;
+pub(super) fn check_not_stopped(stop: &Stop, next_stage: &str) -> Result<(), ImageError> {
+    if stop.soft.is_cancelled() {
+        return Err(ImageError::stopped(next_stage));
+    }
+    Ok(())
 }
 
-impl<T> OnPath<T> for std::io::Result<T> {
-    fn on(self, op: &'static str, path: &Path) -> Result<T, ImageError> {
+/// Says in a file system error what was done with which path.
+pub(super) trait PathContext<T> {
+    fn path_context(self, action: &'static str, path: &Path) -> Result<T, ImageError>;
+}
+
+impl<T> PathContext<T> for io::Result<T> {
+    fn path_context(self, action: &'static str, path: &Path) -> Result<T, ImageError> {
         self.map_err(|source| ImageError::Io {
-            op,
+            action,
             path: path.to_owned(),
             source,
         })
     }
 }
 
-/// Says in an engine error what it was needed for.
-pub(crate) trait Doing<T> {
-    /// `op` is a verb phrase.
-    fn doing(self, op: &'static str) -> Result<T, ImageError>;
+/// Says in an engine error what the call was needed for.
+pub(super) trait EngineContext<T> {
+    fn engine_context(self, action: &'static str) -> Result<T, ImageError>;
 }
 
-impl<T> Doing<T> for Result<T, RuntimeError> {
-    fn doing(self, op: &'static str) -> Result<T, ImageError> {
-        self.map_err(|source| ImageError::Engine { op, source })
+impl<T> EngineContext<T> for Result<T, RuntimeError> {
+    fn engine_context(self, action: &'static str) -> Result<T, ImageError> {
+        self.map_err(|source| ImageError::Engine { action, source })
     }
 }
 
-fn tail(said: &str) -> String {
-    if said.is_empty() {
-        String::new()
-    } else {
-        format!(":\n  {}", said.replace('\n', "\n  "))
+fn and_reason(reason: Option<&str>) -> String {
+    match reason {
+        Some(reason) => format!(", and {reason}"),
+        None => String::new(),
     }
 }
 
-const NO_SPACE: &str = "\nhint: the disk is full: free some space, or name a cache folder on another disk in XDG_CACHE_HOME (Go's own cache: GOCACHE)";
+fn indented_output(output: &str) -> String {
+    if output.is_empty() {
+        return String::new();
+    }
+    format!(":\n  {}", output.replace('\n', "\n  "))
+}
 
-/// Advice by what a program said.
-const HINTS: [(&[&str], &str); 7] = [
-    (
-        &[
+const DISK_FULL_HINT: &str = "\nhint: the disk is full: free some space, or name a cache folder on another disk in XDG_CACHE_HOME (Go's own cache: GOCACHE)";
+
+/// Advice for a failed program whose output has one of the phrases.
+struct OutputHint {
+    phrases: &'static [&'static str],
+    hint: &'static str,
+}
+
+const OUTPUT_HINTS: [OutputHint; 7] = [
+    OutputHint {
+        phrases: &[
             "no space left on device",
             "No space left on device",
             "You don't have enough free space",
         ],
-        NO_SPACE,
-    ),
-    (
-        &["GOTOOLCHAIN=local", "toolchain not available"],
-        "\nhint: this version needs a newer Go",
-    ),
-    (
-        &[
+        hint: DISK_FULL_HINT,
+    },
+    OutputHint {
+        phrases: &["GOTOOLCHAIN=local", "toolchain not available"],
+        hint: "\nhint: this version needs a newer Go",
+    },
+    OutputHint {
+        phrases: &[
             "Unable to find a suitable mirror",
             "Couldn't download",
             "Failed getting release file",
             "Invalid Release file",
         ],
-        "\nhint: is the Debian mirror of this machine's apt sources reachable, and does it serve that release?",
-    ),
-    (
-        &["unshare failed", "cannot change root directory"],
-        "\nhint: it needs mount and process namespaces of its own (CAP_SYS_ADMIN): run it on the machine itself, or in a privileged container",
-    ),
-    (
-        &["No such script"],
-        "\nhint: this debootstrap does not know the release: install a newer one",
-    ),
-    (
-        &[
+        hint: "\nhint: is the Debian mirror of this machine's apt sources reachable, and does it serve that release?",
+    },
+    OutputHint {
+        phrases: &["unshare failed", "cannot change root directory"],
+        hint: "\nhint: it needs mount and process namespaces of its own (CAP_SYS_ADMIN): run it on the machine itself, or in a privileged container",
+    },
+    OutputHint {
+        phrases: &["No such script"],
+        hint: "\nhint: this debootstrap does not know the release: install a newer one",
+    },
+    OutputHint {
+        phrases: &[
             "dial tcp",
             "no such host",
             "i/o timeout",
             "connection refused",
         ],
-        "\nhint: the Go module proxy could not be reached: see `go env GOPROXY`",
-    ),
-    (
-        &["signal: killed", "out of memory", "cannot allocate memory"],
-        "\nhint: out of memory: linking Kubernetes needs about 3 GB",
-    ),
+        hint: "\nhint: the Go module proxy could not be reached: see `go env GOPROXY`",
+    },
+    OutputHint {
+        phrases: &["signal: killed", "out of memory", "cannot allocate memory"],
+        hint: "\nhint: out of memory: linking Kubernetes needs about 3 GB",
+    },
 ];
 
-fn hint(said: &str) -> &'static str {
-    HINTS
-        .iter()
-        .find(|(words, _)| words.iter().any(|word| said.contains(word)))
-        .map_or("", |(_, hint)| hint)
+fn hint_for_output(output: &str) -> &'static str {
+    for OutputHint { phrases, hint } in OUTPUT_HINTS {
+        if phrases.iter().any(|phrase| output.contains(phrase)) {
+            return hint;
+        }
+    }
+    ""
 }
 
-fn engine_hint(source: &RuntimeError) -> &'static str {
-    if source.said.contains("no space left on device") {
+fn hint_for_engine(error: &RuntimeError) -> &'static str {
+    if error.said.contains("no space left on device") {
         "\nhint: the engine's disk is full: free some space there (`docker system df` shows what uses it)"
     } else {
         ""
     }
 }
 
-fn io_hint(source: &std::io::Error) -> &'static str {
-    use std::io::ErrorKind::{PermissionDenied, QuotaExceeded, ReadOnlyFilesystem, StorageFull};
-    let kind = source.kind();
-    if [StorageFull, QuotaExceeded].contains(&kind) {
-        NO_SPACE
-    } else if [PermissionDenied, ReadOnlyFilesystem].contains(&kind) {
-        "\nhint: run as root, or name a cache folder of your own in XDG_CACHE_HOME"
-    } else {
-        ""
+fn hint_for_io(error: &io::Error) -> &'static str {
+    match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => DISK_FULL_HINT,
+        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
+            "\nhint: run as root, or name a cache folder of your own in XDG_CACHE_HOME"
+        }
+        _ => "",
     }
 }

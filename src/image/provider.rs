@@ -1,104 +1,112 @@
 //! Provides the image for the versions that a workflow names. It is taken from the engine, pulled, or derived from a published image; what
-//! was derived stays in the engine under a name of its own.
+//! was derived stays in the engine under a separate name.
 
 use std::path::{Path, PathBuf};
 
-use super::build::containers::Say;
+use super::build::cache::cache_key;
 use super::build::derive::{EtcdSource, NodeRecipe};
-use super::build::from_plan::Cache;
-use super::build::host::Need;
-use super::build::plan::{ImagePlan, Source, key};
-use super::build::variant::Sources;
-use super::build::{containers, derive, from_plan, host, variant};
-use super::default_versions::{self, RELEASE_ETCD_NAME};
+use super::build::variant::prepare_work_dir;
+use super::build::variant_files::VariantFiles;
+use super::build::{ImagePlan, Source, from_plan};
+use super::default_versions;
 use super::error::ImageError;
-use super::lookup::local_images::{NodeImage, reference, release_name};
+use super::lookup::local_images::{self, NodeImage, reference};
 use super::lookup::own_build::is_own_build;
-use super::lookup::probe::node_versions;
-use super::lookup::published::Published;
-use super::lookup::pull::existing;
-use super::lookup::{local_images, probe, published, pull};
-use super::release::download::{Fetch, Keep};
-use super::release::source::{Origin, version_of_minor};
+use super::lookup::probe::{node_versions, probe_versions};
+use super::lookup::published::{LIST_VARIABLE, Published};
+use super::lookup::pull::{find_image, pull_if_missing};
+use super::name::{derived_etcd_image_name, derived_node_image_name};
+use super::release::Origin;
+use super::release::fetch::{Fetcher, LocalFiles};
+use super::release::label::newest_release;
+use super::session::{OnProgress, Session};
 use super::version::{Version, VersionRequest};
 use crate::engine::{Image, Runtime};
 use crate::sys::env;
 use crate::sys::stop::Stop;
 
+/// Parts of a registry's answer if a login would help.
+const LOGIN_REFUSALS: [&str; 3] = ["unauthorized", "no basic auth", "toomanyrequests"];
+
 /// Gets images for versions.
 pub struct ImageProvider<'a> {
-    /// The engine.
+    // RENAME: engine
     pub runtime: &'a dyn Runtime,
     /// What may be pulled.
     pub published: Published,
     /// The folder for downloads and locks.
+    // RENAME: cache_dir
     pub cache: PathBuf,
     /// Ends a pull or a build.
     pub stop: &'a Stop,
-    /// Receives the progress.
-    pub say: &'a Say<'a>,
+    // RENAME: on_progress
+    pub say: &'a OnProgress<'a>,
 }
 
 impl<'a> ImageProvider<'a> {
     /// With the user's list of published images and cache folder.
     pub fn new(
-        runtime: &'a dyn Runtime,
+        engine: &'a dyn Runtime,
         stop: &'a Stop,
-        say: &'a Say<'a>,
+        on_progress: &'a OnProgress<'a>,
     ) -> Result<Self, ImageError> {
         Ok(Self {
-            runtime,
+            runtime: engine,
             published: Published::load()?,
             cache: env::cache_dir(),
             stop,
-            say,
+            say: on_progress,
         })
     }
 
     /// An image by name or id. The engine pulls it if it is missing.
+    // RENAME: named_image
     pub async fn named(&self, name: &str) -> Result<Image, ImageError> {
-        local_images::named(self.runtime, name, self.stop, self.say).await
+        local_images::get_named_image(self.session(), name).await
     }
 
-    /// A node image. `kubernetes` is an exact or a minor version. Default for `etcd`: whichever the image has.
+    /// `kubernetes` is an exact or a minor version. Default for `etcd`: whichever the image has.
     pub async fn node_image(
         &self,
         kubernetes: Option<&str>,
         etcd: Option<&str>,
     ) -> Result<Image, ImageError> {
-        let wanted = kubernetes.map(VersionRequest::parse).transpose()?;
-        let Some(etcd) = etcd.map(Version::etcd).transpose()? else {
-            return self.with_kubernetes(wanted.as_ref()).await;
-        };
+        let request = kubernetes.map(VersionRequest::parse).transpose()?;
+        let etcd = etcd.map(Version::etcd).transpose()?;
 
-        if let Some(image) = local_images::built_node_image(
-            self.runtime,
-            &wanted.clone().unwrap_or_default(),
-            Some(&etcd),
-        )
-        .await?
-        {
-            return Ok(image);
+        if let Some(etcd) = &etcd {
+            let request = request.clone().unwrap_or_default();
+            let built =
+                local_images::find_built_node_image(self.runtime, &request, Some(etcd)).await?;
+            if let Some(image) = built {
+                return Ok(image);
+            }
         }
-        let base = self.with_kubernetes(wanted.as_ref()).await?;
-        self.with_etcd(base, &etcd).await
+
+        let image = match &request {
+            Some(request) => self.requested_node_image(request).await?,
+            None => self.default_node_image().await?,
+        };
+        match &etcd {
+            Some(etcd) => self.replace_etcd_if_needed(image, etcd).await,
+            None => Ok(image),
+        }
     }
 
     /// The node image of a release, with the etcd that its kubeadm installs. What cannot be downloaded is compiled, which needs root and Go.
     pub async fn release_image(&self, version: &str) -> Result<Image, ImageError> {
-        let etcd = match self.node_image(Some(version), None).await {
-            Ok(image) => probe::kubeadms_versions(self.runtime, &image).await?.etcd,
+        let image_with_any_etcd = match self.node_image(Some(version), None).await {
             Err(error @ ImageError::Missing { .. }) => {
                 self.announce_compiling(&error);
-                let etcd =
-                    from_plan::kubeadms_etcd(version, &self.cache, self.stop, self.say).await?;
-                return self
-                    .compile(version, &etcd.ok_or_else(|| names_no_etcd(version))?)
-                    .await;
+                return self.compile_with_default_etcd(version).await;
             }
-            Err(error) => return Err(error),
+            result => result?,
         };
-        let etcd = etcd.ok_or_else(|| names_no_etcd(version))?;
+
+        let versions = probe_versions(self.runtime, &image_with_any_etcd).await?;
+        let etcd = versions
+            .etcd
+            .ok_or_else(|| no_default_etcd_error(version))?;
 
         match self
             .node_image(Some(version), Some(&etcd.to_string()))
@@ -106,9 +114,9 @@ impl<'a> ImageProvider<'a> {
         {
             Err(error @ ImageError::Missing { .. }) => {
                 self.announce_compiling(&error);
-                self.compile(version, &etcd).await
+                self.compile_node_image(version, &etcd).await
             }
-            provided => provided,
+            result => result,
         }
     }
 
@@ -117,154 +125,227 @@ impl<'a> ImageProvider<'a> {
         if let Some(version) = version {
             return self.exact_etcd_image(&Version::etcd(version)?).await;
         }
-        if let Some(image) =
-            local_images::built_etcd_image(self.runtime, &Version::etcd(default_versions::ETCD)?)
-                .await?
-        {
+
+        let default_version = Version::etcd(default_versions::ETCD)?;
+        let built = local_images::find_built_etcd_image(self.runtime, &default_version).await?;
+        if let Some(image) = built {
             return Ok(image);
         }
-        self.etcd_image_of(self.node_image(None, None).await?).await
+
+        let node_image = self.default_node_image().await?;
+        self.etcd_image_of(node_image).await
     }
 
     /// An image of the etcd that a node image has.
+    // RENAME: etcd_image_from_node_image
     pub async fn etcd_image_of(&self, node_image: Image) -> Result<Image, ImageError> {
         let versions = node_versions(self.runtime, &node_image).await?;
         let etcd = versions
             .etcd
-            .ok_or_else(|| names_no_etcd(&versions.kubernetes))?;
-        if let Some(image) = self.present_etcd_image(&etcd).await? {
+            .ok_or_else(|| no_default_etcd_error(&versions.kubernetes))?;
+        if let Some(image) = self.find_etcd_image(&etcd).await? {
             return Ok(image);
         }
 
-        match self
-            .derive_etcd_image(&etcd, &EtcdSource::NodeImage(node_image))
-            .await
-        {
+        let source = EtcdSource::NodeImage(node_image);
+        match self.derive_etcd_image(&etcd, &source).await {
             // a variant may have left etcd to be pulled by its nodes
             Err(ImageError::Engine { .. }) => self.exact_etcd_image(&etcd).await,
-            derived => derived,
+            result => result,
         }
     }
 
-    async fn with_kubernetes(&self, wanted: Option<&VersionRequest>) -> Result<Image, ImageError> {
-        let Some(wanted) = wanted else {
-            let chosen = local_images::default_node_image(self.runtime, &self.published).await?;
-            return self.take(chosen, &VersionRequest::default()).await;
-        };
-        if let Some(chosen) = local_images::choose(self.runtime, &self.published, wanted).await? {
-            return self.take(chosen, wanted).await;
+    fn session(&self) -> Session<'a> {
+        Session {
+            engine: self.runtime,
+            stop: self.stop,
+            on_progress: self.say,
         }
-        if let Some(image) = local_images::made_node_image(self.runtime, wanted).await? {
+    }
+
+    fn report(&self, message: &str) {
+        (self.say)(message);
+    }
+
+    async fn default_node_image(&self) -> Result<Image, ImageError> {
+        let choice = local_images::default_node_image(self.runtime, &self.published).await?;
+        self.get_chosen_image(choice, &VersionRequest::default())
+            .await
+    }
+
+    async fn requested_node_image(&self, request: &VersionRequest) -> Result<Image, ImageError> {
+        if let Some(choice) = self.choose_node_image(request).await? {
+            return self.get_chosen_image(choice, request).await;
+        }
+        if let Some(image) = local_images::find_derived_node_image(self.runtime, request).await? {
             return Ok(image);
         }
-
-        self.derive_release(wanted).await
+        self.derive_release_image(request).await
     }
 
-    /// The image that was chosen; it is pulled if the engine does not have it.
-    async fn take(&self, chosen: NodeImage, wanted: &VersionRequest) -> Result<Image, ImageError> {
-        match chosen {
+    async fn choose_node_image(
+        &self,
+        request: &VersionRequest,
+    ) -> Result<Option<NodeImage>, ImageError> {
+        local_images::choose_node_image(self.runtime, &self.published, request).await
+    }
+
+    /// Pulls the image if the engine does not have it. `request` is for the error.
+    async fn get_chosen_image(
+        &self,
+        choice: NodeImage,
+        request: &VersionRequest,
+    ) -> Result<Image, ImageError> {
+        match choice {
             NodeImage::Here(image) => Ok(image),
             NodeImage::Tagged(image) => {
-                (self.say)(&format!(
-                    "using {}, which the engine has by that name",
-                    reference(&image)
-                ));
+                let name = reference(&image);
+                self.report(&format!("using {name}, which the engine has by that name"));
                 Ok(image)
             }
-            NodeImage::Published(name) => pull::get(self.runtime, &name, self.stop, self.say)
-                .await
-                .map_err(|error| match error {
-                    ImageError::Source { why, .. } => ImageError::Missing {
-                        what: format!("node image with Kubernetes {wanted}"),
-                        why: Some(format!("it cannot pull {name}: {why}")),
-                        hint: format!(
-                            "{}, or build an image: {}",
-                            registry_advice(&why),
-                            build_command(wanted)
-                        ),
-                    },
-                    other => other,
-                }),
+            NodeImage::Published(name) => {
+                let description = describe_node_image(request);
+                self.pull_published_image(&name, description, &node_build_command(request))
+                    .await
+            }
+        }
+    }
+
+    /// If the registry does not give the image, the error has its description, and the command that builds it instead.
+    async fn pull_published_image(
+        &self,
+        name: &str,
+        description: String,
+        build_command: &str,
+    ) -> Result<Image, ImageError> {
+        match pull_if_missing(self.session(), name).await {
+            Err(ImageError::Pull { reason, .. }) => Err(ImageError::Missing {
+                description,
+                reason: Some(format!("it cannot pull {name}: {reason}")),
+                hint: format!(
+                    "{}, or build an image: {build_command}",
+                    registry_advice(&reason)
+                ),
+            }),
+            result => result,
         }
     }
 
     /// Puts the files of a release into the published image that is nearest to it.
-    async fn derive_release(&self, wanted: &VersionRequest) -> Result<Image, ImageError> {
-        let kubernetes = match wanted {
+    async fn derive_release_image(&self, request: &VersionRequest) -> Result<Image, ImageError> {
+        let kubernetes = match request {
             VersionRequest::Exact(version) => version.clone(),
-            VersionRequest::Minor(minor) => version_of_minor(*minor)
+            VersionRequest::Minor(minor) => newest_release(*minor)
                 .await
-                .map_err(|error| without_release(wanted, error))?,
+                .map_err(|error| explain_missing_release(request, error))?,
         };
-        let name = release_name(&kubernetes, None);
+        let name = derived_node_image_name(&kubernetes, None);
 
-        self.derive_once(&name, async |dir| {
-            (self.say)(&format!("no published node image has Kubernetes {wanted}: making {name} from the release's files"));
-            let fetch = Fetch { dir, keep: Keep::Copies, engine: None, stop: self.stop, say: self.say };
-            let release = Sources::of_release(&Origin::of_version(&kubernetes), &fetch).await;
-            let release = release.map_err(|error| without_release(wanted, error))?;
-            let etcd = release.kubeadms_etcd(self.stop).await?.ok_or_else(|| names_no_etcd(&kubernetes.tagged()))?;
-
-            let base = self.nearest_node_image(&kubernetes).await?;
-            let has_etcd = node_versions(self.runtime, &base).await?.etcd.as_ref() == Some(&etcd);
-            let etcd_image = if has_etcd { None } else { Some(self.exact_etcd_image(&etcd).await?) };
-
-            let recipe =
-                NodeRecipe { base: &base, kubernetes: &kubernetes, release: Some(&release), etcd: &etcd, etcd_image: etcd_image.as_ref() };
-            (self.say)(&format!("{name}: building it from {}", reference(&base)));
-            derive::node_image(&name, &recipe, self.runtime, self.stop, self.say).await
+        self.derive_once(&name, async |work_dir| {
+            self.report(&format!("no published node image has Kubernetes {request}: making {name} from the release's files"));
+            let result = self.download_release(&kubernetes, work_dir).await;
+            let release = result.map_err(|error| explain_missing_release(request, error))?;
+            self.build_release_image(&name, &kubernetes, &release).await
         })
         .await
     }
 
+    async fn download_release(
+        &self,
+        kubernetes: &Version,
+        dir: &Path,
+    ) -> Result<VariantFiles, ImageError> {
+        let fetcher = Fetcher {
+            dir,
+            local_files: LocalFiles::Copy,
+            engine: None,
+            stop: self.stop,
+            on_progress: self.say,
+        };
+        VariantFiles::fetch_init_release(&Origin::for_version(kubernetes), &fetcher).await
+    }
+
+    async fn build_release_image(
+        &self,
+        name: &str,
+        kubernetes: &Version,
+        release: &VariantFiles,
+    ) -> Result<(), ImageError> {
+        let Some(etcd) = release.default_etcd_version(self.stop).await? else {
+            return Err(no_default_etcd_error(&kubernetes.tagged()));
+        };
+
+        let base = self.nearest_node_image(kubernetes).await?;
+        let base_versions = node_versions(self.runtime, &base).await?;
+        let etcd_image = if base_versions.etcd.as_ref() == Some(&etcd) {
+            None
+        } else {
+            Some(self.exact_etcd_image(&etcd).await?)
+        };
+
+        self.report(&format!("{name}: building it from {}", reference(&base)));
+        let recipe = NodeRecipe {
+            base: &base,
+            kubernetes,
+            release: Some(release),
+            etcd: &etcd,
+            etcd_image: etcd_image.as_ref(),
+        };
+        recipe.build(self.session(), name).await
+    }
+
     /// A node image of the same minor version has the right etcd and CoreDNS. Any other one serves as well, if it saves a pull.
     async fn nearest_node_image(&self, kubernetes: &Version) -> Result<Image, ImageError> {
-        let same_minor = VersionRequest::minor_of(kubernetes);
-        let of_same_minor =
-            match local_images::choose(self.runtime, &self.published, &same_minor).await? {
-                Some(chosen) => Some(self.take(chosen, &same_minor).await),
-                None => None,
-            };
-        let present = local_images::present_node_images(self.runtime, &self.published).await?;
+        let request = VersionRequest::same_minor_as(kubernetes);
+        let same_minor = match self.choose_node_image(&request).await? {
+            Some(choice) => Some(self.get_chosen_image(choice, &request).await),
+            None => None,
+        };
+
+        let present = local_images::list_present_node_images(self.runtime, &self.published).await?;
         let nearest_present = present
             .iter()
-            .min_by_key(|(version, _)| version.minors_from(kubernetes));
+            .min_by_key(|image| image.kubernetes.minor_distance(kubernetes));
 
-        match (of_same_minor, nearest_present) {
-            (Some(Err(ImageError::Missing { .. })) | None, Some((_, name))) => {
-                self.named(name).await
+        match (same_minor, nearest_present) {
+            (Some(Err(ImageError::Missing { .. })) | None, Some(nearest)) => {
+                self.named(&nearest.name).await
             }
-            (Some(taken), _) => taken,
-            (None, None) => {
-                self.take(
-                    local_images::default_node_image(self.runtime, &self.published).await?,
-                    &VersionRequest::default(),
-                )
-                .await
-            }
+            (Some(result), _) => result,
+            (None, None) => self.default_node_image().await,
         }
     }
 
     /// The node image itself if it has this etcd, else an image in which it is replaced.
-    async fn with_etcd(&self, base: Image, etcd: &Version) -> Result<Image, ImageError> {
+    async fn replace_etcd_if_needed(
+        &self,
+        base: Image,
+        etcd: &Version,
+    ) -> Result<Image, ImageError> {
         let versions = node_versions(self.runtime, &base).await?;
         if versions.etcd.as_ref() == Some(etcd) {
             return Ok(base);
         }
 
-        let kubernetes = Version::kubernetes(&versions.kubernetes)?;
+        let kubernetes = Version::parse_kubernetes(&versions.kubernetes)?;
         let name = if is_own_build(&base, None) {
+            let base_key = cache_key(&[&base.id]);
             format!(
                 "joinder/variant:{}-etcd{}",
-                &key(&[&base.id])[..12],
+                &base_key[..12],
                 etcd.in_image_tag()
             )
         } else {
-            release_name(&kubernetes, Some(etcd))
+            derived_node_image_name(&kubernetes, Some(etcd))
         };
+
         self.derive_once(&name, async |_| {
             let etcd_image = self.exact_etcd_image(etcd).await?;
+
+            self.report(&format!(
+                "{name}: building it from {} and etcd {etcd}",
+                reference(&base)
+            ));
             let recipe = NodeRecipe {
                 base: &base,
                 kubernetes: &kubernetes,
@@ -272,55 +353,47 @@ impl<'a> ImageProvider<'a> {
                 etcd,
                 etcd_image: Some(&etcd_image),
             };
-            (self.say)(&format!(
-                "{name}: building it from {} and etcd {etcd}",
-                reference(&base)
-            ));
-            derive::node_image(&name, &recipe, self.runtime, self.stop, self.say).await
+            recipe.build(self.session(), &name).await
         })
         .await
     }
 
     async fn exact_etcd_image(&self, version: &Version) -> Result<Image, ImageError> {
-        if let Some(image) = self.present_etcd_image(version).await? {
+        if let Some(image) = self.find_etcd_image(version).await? {
             return Ok(image);
         }
-        let source = self.etcd_source(version).await?;
+        let source = self.get_etcd_source(version).await?;
         self.derive_etcd_image(version, &source).await
     }
 
-    async fn present_etcd_image(&self, version: &Version) -> Result<Option<Image>, ImageError> {
-        match local_images::built_etcd_image(self.runtime, version).await? {
+    /// An image in the engine that joinder has built or derived.
+    async fn find_etcd_image(&self, version: &Version) -> Result<Option<Image>, ImageError> {
+        match local_images::find_built_etcd_image(self.runtime, version).await? {
             Some(image) => Ok(Some(image)),
-            None => existing(self.runtime, &release_etcd_name(version)).await,
+            None => find_image(self.runtime, &derived_etcd_image_name(version)).await,
         }
     }
 
-    /// A node image in the engine that has this version, else etcd's own image.
-    async fn etcd_source(&self, version: &Version) -> Result<EtcdSource, ImageError> {
-        for (_, name) in local_images::present_node_images(self.runtime, &self.published).await? {
-            // an image that cannot be used is no reason to do without etcd's own
-            if let Ok(Some(image)) = existing(self.runtime, &name).await
-                && node_versions(self.runtime, &image)
-                    .await
-                    .is_ok_and(|found| found.etcd.as_ref() == Some(version))
+    /// A node image in the engine that has this version, else etcd's official image.
+    async fn get_etcd_source(&self, version: &Version) -> Result<EtcdSource, ImageError> {
+        let present = local_images::list_present_node_images(self.runtime, &self.published).await?;
+        for candidate in present {
+            // errors are ignored: an image that cannot be used is no reason to do without the official one
+            if let Ok(Some(image)) = find_image(self.runtime, &candidate.name).await
+                && let Ok(versions) = node_versions(self.runtime, &image).await
+                && versions.etcd.as_ref() == Some(version)
             {
                 return Ok(EtcdSource::NodeImage(image));
             }
         }
 
-        let name = self.published.etcd_image(version);
-        match pull::get(self.runtime, &name, self.stop, self.say).await {
-            Err(ImageError::Source { why, .. }) => Err(ImageError::Missing {
-                what: format!("image with etcd {version}"),
-                why: Some(format!("it cannot pull {name}: {why}")),
-                hint: format!(
-                    "{}, or build an image: joinder build etcd-image --etcd-version {version}",
-                    registry_advice(&why)
-                ),
-            }),
-            pulled => pulled.map(EtcdSource::Published),
-        }
+        let name = self.published.etcd_image_name(version);
+        let description = format!("image with etcd {version}");
+        let build_command = format!("joinder build etcd-image --etcd-version {version}");
+        let image = self
+            .pull_published_image(&name, description, &build_command)
+            .await?;
+        Ok(EtcdSource::OfficialImage(image))
     }
 
     async fn derive_etcd_image(
@@ -328,11 +401,15 @@ impl<'a> ImageProvider<'a> {
         version: &Version,
         source: &EtcdSource,
     ) -> Result<Image, ImageError> {
-        let name = release_etcd_name(version);
-        let (EtcdSource::NodeImage(image) | EtcdSource::Published(image)) = source;
+        let name = derived_etcd_image_name(version);
         self.derive_once(&name, async |_| {
-            (self.say)(&format!("{name}: building it from {}", reference(image)));
-            derive::etcd_image(&name, version, source, self.runtime, self.stop, self.say).await
+            self.report(&format!(
+                "{name}: building it from {}",
+                reference(source.image())
+            ));
+            source
+                .build_etcd_image(self.session(), &name, version)
+                .await
         })
         .await
     }
@@ -343,86 +420,83 @@ impl<'a> ImageProvider<'a> {
         name: &str,
         derive: impl AsyncFnOnce(&Path) -> Result<(), ImageError>,
     ) -> Result<Image, ImageError> {
-        if let Some(image) = existing(self.runtime, name).await? {
+        if let Some(image) = find_image(self.runtime, name).await? {
             return Ok(image);
         }
 
-        let cache = Cache::open(&self.cache.join("image"))?;
-        host::check(
-            Need {
-                bytes: variant::ROOM,
-                ..Need::default()
-            },
-            &cache.root,
-            None,
-        )?;
-        containers::sweep(self.runtime).await?;
-        let derive_if_missing = async |dir: &Path| {
-            if existing(self.runtime, name).await?.is_none() {
-                derive(dir).await
-            } else {
-                Ok(())
-            }
+        let work_dir = prepare_work_dir(self.session(), &self.cache, name, self.say).await?;
+        // the process that held the lock may have made it
+        let result = match find_image(self.runtime, name).await {
+            Ok(None) => derive(work_dir.path()).await,
+            Ok(Some(_)) => Ok(()),
+            Err(error) => Err(error),
         };
-        let ((), left) = cache
-            .scratch(
-                "variant",
-                &key(&["variant", name]),
-                self.stop,
-                self.say,
-                derive_if_missing,
-            )
-            .await?;
 
-        for folder in left {
-            (self.say)(&format!("warning: cannot remove {folder}"));
+        let leftovers = work_dir.remove();
+        drop(work_dir);
+        result.map_err(|error| error.with_leftovers(&leftovers))?;
+        for folder in leftovers {
+            self.report(&format!("warning: cannot remove {folder}"));
         }
+
         self.named(name).await
     }
 
     fn announce_compiling(&self, error: &ImageError) {
-        (self.say)(&format!(
-            "{}; compiling it instead",
-            error.to_string().lines().next().unwrap_or_default()
-        ));
+        let message = error.to_string();
+        let first_line = message.lines().next().unwrap_or_default();
+        self.report(&format!("{first_line}; compiling it instead"));
     }
 
-    async fn compile(&self, kubernetes: &str, etcd: &Version) -> Result<Image, ImageError> {
-        let plan = ImagePlan::new(
-            &Source::Go(kubernetes.to_owned()),
-            &Source::Go(etcd.to_string()),
-            None,
-            None,
-        )?;
+    async fn compile_with_default_etcd(&self, kubernetes: &str) -> Result<Image, ImageError> {
+        let etcd =
+            from_plan::compile_and_ask_for_etcd(kubernetes, &self.cache, self.stop, self.say)
+                .await?;
+        match etcd {
+            Some(etcd) => self.compile_node_image(kubernetes, &etcd).await,
+            None => Err(no_default_etcd_error(kubernetes)),
+        }
+    }
+
+    async fn compile_node_image(
+        &self,
+        kubernetes: &str,
+        etcd: &Version,
+    ) -> Result<Image, ImageError> {
+        let kubernetes = Source::Go(kubernetes.to_owned());
+        let etcd = Source::Go(etcd.to_string());
+        let plan = ImagePlan::new(&kubernetes, &etcd, None, None)?;
+
         let built = from_plan::build(&plan, self.runtime, &self.cache, self.stop, self.say).await?;
         self.named(&built.name).await
     }
 }
 
-fn release_etcd_name(version: &Version) -> String {
-    format!("{RELEASE_ETCD_NAME}:v{}", version.in_image_tag())
+fn describe_node_image(request: &VersionRequest) -> String {
+    format!("node image with Kubernetes {request}")
 }
 
-/// Explains an error of the release server as the reason for a missing image.
-fn without_release(wanted: &VersionRequest, error: ImageError) -> ImageError {
-    let ImageError::Source { what, why } = error else {
+/// Explains an error of the release server as the reason for a missing image. Other errors stay as they are.
+fn explain_missing_release(request: &VersionRequest, error: ImageError) -> ImageError {
+    let ImageError::Release { subject, source } = error else {
         return error;
     };
+
     ImageError::Missing {
-        what: format!("node image with Kubernetes {wanted}"),
-        why: Some(format!(
-            "none is published, nor can one be made of the release's files: {what}: {why}"
+        description: describe_node_image(request),
+        reason: Some(format!(
+            "none is published, nor can one be made of the release's files: {subject}: {source}"
         )),
         hint: format!(
             "check the version, name a mirror of the releases in JOINDER_RELEASES, or compile it: {}",
-            build_command(wanted)
+            node_build_command(request)
         ),
     }
 }
 
-fn names_no_etcd(kubernetes: &str) -> ImageError {
+fn no_default_etcd_error(kubernetes: &str) -> ImageError {
     ImageError::Unusable {
-        why: format!("`kubeadm config images list` of {kubernetes} names no version of etcd"),
+        reason: format!("`kubeadm config images list` of {kubernetes} names no version of etcd"),
         hint: format!(
             "choose one: joinder build node-image --kubernetes {kubernetes} --etcd-version VERSION"
         ),
@@ -431,24 +505,19 @@ fn names_no_etcd(kubernetes: &str) -> ImageError {
 
 /// What to do about a registry's refusal.
 fn registry_advice(answer: &str) -> String {
-    if ["unauthorized", "no basic auth", "toomanyrequests"]
-        .iter()
-        .any(|text| answer.contains(text))
-    {
-        return "run `docker login`".to_owned();
+    if LOGIN_REFUSALS.iter().any(|phrase| answer.contains(phrase)) {
+        "run `docker login`".to_owned()
+    } else {
+        format!("let the engine reach the registry, name a mirror in {LIST_VARIABLE}")
     }
-    format!(
-        "let the engine reach the registry, name a mirror in {}",
-        published::SETTING
-    )
 }
 
 /// The command that compiles a node image.
-fn build_command(wanted: &VersionRequest) -> String {
-    let version = if *wanted == VersionRequest::default() {
+fn node_build_command(request: &VersionRequest) -> String {
+    let version = if *request == VersionRequest::default() {
         default_versions::KUBERNETES.to_owned()
     } else {
-        wanted.oldest()
+        request.oldest()
     };
     format!("joinder build node-image --kubernetes {version}")
 }

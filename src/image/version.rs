@@ -11,37 +11,40 @@ pub struct Version(semver::Version);
 
 impl Version {
     /// Parses a version, with or without a leading `v`.
-    ///
-    /// # Errors
-    /// [`ImageError::Version`] with `what` and a valid example.
-    pub fn parse(what: &'static str, given: &str, like: &'static str) -> Result<Self, ImageError> {
-        let plain = given.strip_prefix('v').unwrap_or(given);
-        if let Ok(version) = semver::Version::parse(plain) {
-            return Ok(Self(version));
+    pub(super) fn try_parse(text: &str) -> Option<Self> {
+        let without_prefix = text.strip_prefix('v').unwrap_or(text);
+        semver::Version::parse(without_prefix).ok().map(Self)
+    }
+
+    /// As [`Self::try_parse`]; `subject` and `example` are for the error.
+    pub(super) fn parse(
+        subject: &'static str,
+        given: &str,
+        example: &'static str,
+    ) -> Result<Self, ImageError> {
+        if let Some(version) = Self::try_parse(given) {
+            return Ok(version);
         }
-        let three = plain
-            .split(['-', '+'])
-            .next()
-            .is_some_and(|numbers| numbers.split('.').count() == 3);
-        let why = if three {
+
+        let numbers = given.split(['-', '+']).next().unwrap_or_default();
+        let reason = if numbers.split('.').count() == 3 {
             "its parts are not all plain numbers"
         } else {
             "a version has three numbers"
         };
         Err(ImageError::Version {
-            what,
+            what: subject,
             given: given.to_owned(),
-            why,
-            like,
+            why: reason,
+            like: example,
         })
     }
 
-    /// Parses a version of Kubernetes.
-    pub fn kubernetes(given: &str) -> Result<Self, ImageError> {
+    pub(super) fn parse_kubernetes(given: &str) -> Result<Self, ImageError> {
         Self::parse("Kubernetes version", given, default_versions::KUBERNETES)
     }
 
-    /// Parses a version of etcd.
+    // RENAME: parse_etcd
     pub fn etcd(given: &str) -> Result<Self, ImageError> {
         Self::parse("etcd version", given, default_versions::ETCD)
     }
@@ -64,19 +67,15 @@ impl Version {
     }
 
     /// The number of minor versions between two versions.
-    pub(super) fn minors_from(&self, other: &Self) -> u64 {
+    pub(super) fn minor_distance(&self, other: &Self) -> u64 {
         self.0.minor.abs_diff(other.0.minor)
     }
 
     /// The matching version of Kubernetes' staging modules: `1.36.3` → `v0.36.3`.
-    pub(crate) fn staging(&self) -> String {
-        format!(
-            "v{}",
-            semver::Version {
-                major: 0,
-                ..self.0.clone()
-            }
-        )
+    pub(super) fn staging_module_version(&self) -> String {
+        let mut version = self.0.clone();
+        version.major = 0;
+        format!("v{version}")
     }
 }
 
@@ -112,13 +111,13 @@ impl VersionRequest {
     /// Parses an exact or a minor version, with or without a leading `v`.
     pub fn parse(given: &str) -> Result<Self, ImageError> {
         if given.split('.').count() == 2 {
-            return Version::kubernetes(&format!("{given}.0"))
-                .map(|version| Self::minor_of(&version));
+            let first_patch = Version::parse_kubernetes(&format!("{given}.0"))?;
+            return Ok(Self::same_minor_as(&first_patch));
         }
-        Version::kubernetes(given).map(Self::Exact)
+        Ok(Self::Exact(Version::parse_kubernetes(given)?))
     }
 
-    pub(super) fn minor_of(version: &Version) -> Self {
+    pub(super) fn same_minor_as(version: &Version) -> Self {
         Self::Minor(version.minor_version())
     }
 
@@ -130,6 +129,7 @@ impl VersionRequest {
     }
 
     /// The oldest release that it accepts, as in `v1.36.0`.
+    // RENAME: oldest_release
     pub fn oldest(&self) -> String {
         match self {
             Self::Exact(version) => version.tagged(),
@@ -158,8 +158,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_releases_and_development_builds() {
-        for (given, tagged, tag) in [
+    fn releases_and_development_builds_are_parsed() {
+        for (given, tagged, in_image_tag) in [
             ("v1.36.3", "v1.36.3", "1.36.3"),
             ("3.6.16", "v3.6.16", "3.6.16"),
             ("v1.38.0-beta.0", "v1.38.0-beta.0", "1.38.0-beta.0"),
@@ -169,22 +169,17 @@ mod tests {
                 "1.38.0-alpha.1.12_ab34",
             ),
         ] {
-            let version = Version::parse("Kubernetes version", given, "v1.36.3").expect(given);
-            assert_eq!(
-                (version.tagged().as_str(), version.in_image_tag().as_str()),
-                (tagged, tag)
-            );
+            let version = Version::parse_kubernetes(given).expect(given);
+            assert_eq!(version.tagged(), tagged);
+            assert_eq!(version.in_image_tag(), in_image_tag);
         }
-        assert_eq!(
-            Version::parse("Kubernetes version", "v1.38.0-beta.0", "x")
-                .expect("one")
-                .staging(),
-            "v0.38.0-beta.0"
-        );
+
+        let beta = Version::parse_kubernetes("v1.38.0-beta.0").unwrap();
+        assert_eq!(beta.staging_module_version(), "v0.38.0-beta.0");
     }
 
     #[test]
-    fn refuses_what_is_none_and_shows_one() {
+    fn an_invalid_version_is_refused_with_an_example() {
         for given in [
             "",
             "v1.36",
@@ -194,9 +189,9 @@ mod tests {
             "1.36.3; rm -rf",
             "v1.36.3/../..",
         ] {
-            let error = Version::parse("Kubernetes version", given, "v1.36.3")
-                .expect_err(given)
-                .to_string();
+            let result = Version::parse("Kubernetes version", given, "v1.36.3");
+
+            let error = result.expect_err(given).to_string();
             assert!(
                 error.contains("v1.36.3") && error.contains(given),
                 "{error}"

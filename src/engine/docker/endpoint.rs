@@ -8,8 +8,11 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use thiserror::Error;
 
-use crate::engine::api::{Fault, RuntimeError};
+use crate::engine::error::{Fault, RuntimeError};
 use crate::sys::env;
+
+/// The action in errors while connecting.
+pub(super) const CONNECT_ACTION: &str = "reach the container engine at";
 
 /// Docker's socket, and that of a Podman that runs as root.
 const DEFAULT_SOCKETS: [&str; 2] = ["/var/run/docker.sock", "/run/podman/podman.sock"];
@@ -21,18 +24,16 @@ const DEFAULT_CONTEXT: &str = "default";
 pub struct Endpoint {
     /// Such as `unix:///var/run/docker.sock`.
     pub address: String,
-    /// What has named it.
-    pub origin: Origin,
+    pub source: EndpointSource,
 }
 
 /// What has named an engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Origin {
+pub enum EndpointSource {
     /// The variable `DOCKER_HOST`.
     Variable,
     /// A context other than the default one.
     Context(Context),
-    /// Nothing.
     Default,
 }
 
@@ -78,60 +79,57 @@ impl Endpoint {
         .choose()
     }
 
-    /// The path of its socket.
-    ///
-    /// # Errors
-    /// If it is reached in another way.
-    pub(super) fn socket(&self) -> Result<&str, RuntimeError> {
-        self.address.strip_prefix("unix://").ok_or_else(|| {
-            let remedy = match &self.origin {
-                Origin::Context(context) => context.how_to_leave(),
-                Origin::Variable | Origin::Default => "unset DOCKER_HOST",
-            };
-            let message = format!(
-                "only unix:// sockets are supported, because nodes must share joinder's clock\n\
-                 hint: run joinder on the engine's machine, or use this machine's engine: {remedy}"
-            );
-            self.error(Fault::Other, message)
-        })
+    /// Fails if the engine is not reached through a Unix socket.
+    pub(super) fn socket_path(&self) -> Result<&str, RuntimeError> {
+        if let Some(path) = self.address.strip_prefix("unix://") {
+            return Ok(path);
+        }
+
+        let remedy = match &self.source {
+            EndpointSource::Context(context) => context.command_to_leave(),
+            EndpointSource::Variable | EndpointSource::Default => "unset DOCKER_HOST",
+        };
+        let message = format!(
+            "only unix:// sockets are supported, because nodes must share joinder's clock\n\
+             hint: run joinder on the engine's machine, or use this machine's engine: {remedy}"
+        );
+        Err(self.error(Fault::Other, message))
     }
 
     /// An error while connecting. A context is named, because it may have been selected long ago.
-    pub(super) fn error(&self, fault: Fault, message: String) -> RuntimeError {
-        let target = if matches!(self.origin, Origin::Context(_)) {
+    pub(super) fn error(&self, kind: Fault, message: String) -> RuntimeError {
+        let target = if matches!(self.source, EndpointSource::Context(_)) {
             self.to_string()
         } else {
             self.address_without_user()
         };
-        RuntimeError {
-            op: "reach the container engine at",
-            target,
-            said: message,
-            fault,
-        }
+        RuntimeError::new(kind, message).with_action(CONNECT_ACTION, &target)
     }
 
-    /// An error because nothing listens on its socket.
-    pub(super) fn unreachable(&self, error: &std::io::Error) -> RuntimeError {
-        match &self.origin {
-            _ if error.kind() == ErrorKind::PermissionDenied => {
-                self.error(Fault::Denied, error.to_string())
+    /// Explains why its socket cannot be opened.
+    pub(super) fn connect_error(&self, error: &std::io::Error) -> RuntimeError {
+        if error.kind() == ErrorKind::PermissionDenied {
+            return self.error(Fault::Denied, error.to_string());
+        }
+
+        match &self.source {
+            EndpointSource::Context(context) => {
+                let command = context.command_to_leave();
+                let message =
+                    format!("{error}\nhint: start that engine, or use the default one: {command}");
+                self.error(Fault::Other, message)
             }
-            Origin::Context(context) => self.error(
-                Fault::Other,
-                format!(
-                    "{error}\nhint: start that engine, or use the default one: {}",
-                    context.how_to_leave()
-                ),
-            ),
-            Origin::Variable | Origin::Default => self.error(Fault::Unreachable, error.to_string()),
+            EndpointSource::Variable | EndpointSource::Default => {
+                self.error(Fault::Unreachable, error.to_string())
+            }
         }
     }
 
     fn address_without_user(&self) -> String {
         match self.address.split_once("://") {
             Some((scheme, rest)) if scheme != "unix" => {
-                format!("{scheme}://{}", rest.rsplit('@').next().unwrap_or(rest))
+                let host = rest.rsplit_once('@').map_or(rest, |(_user, host)| host);
+                format!("{scheme}://{host}")
             }
             _ => self.address.clone(),
         }
@@ -141,17 +139,17 @@ impl Endpoint {
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let address = self.address_without_user();
-        match &self.origin {
-            Origin::Variable => write!(f, "{address} (from DOCKER_HOST)"),
-            Origin::Context(context) => write!(f, "{address} (from {context})"),
-            Origin::Default => write!(f, "{address} (the default)"),
+        match &self.source {
+            EndpointSource::Variable => write!(f, "{address} (from DOCKER_HOST)"),
+            EndpointSource::Context(context) => write!(f, "{address} (from {context})"),
+            EndpointSource::Default => write!(f, "{address} (the default)"),
         }
     }
 }
 
 impl Context {
     /// The command that selects the default context.
-    fn how_to_leave(&self) -> &'static str {
+    fn command_to_leave(&self) -> &'static str {
         if self.is_from_variable {
             "export DOCKER_CONTEXT=default"
         } else {
@@ -162,29 +160,22 @@ impl Context {
     /// `None` if it names no address.
     fn read_address(&self, config_dir: Option<&Path>) -> Result<Option<String>, ContextError> {
         let config_dir = config_dir.ok_or(ContextError::Missing)?;
-        let path = config_dir.join(format!(
-            "contexts/meta/{:x}/meta.json",
-            Sha256::digest(&self.name)
-        ));
+        let id = Sha256::digest(&self.name);
+        let path = config_dir.join(format!("contexts/meta/{id:x}/meta.json"));
 
         match read_json(&path) {
-            Ok(meta) => Ok(text(&meta["Endpoints"]["docker"]["Host"])),
+            Ok(meta) => Ok(non_empty_text(&meta["Endpoints"]["docker"]["Host"])),
             Err(source) if source.kind() == ErrorKind::NotFound => Err(ContextError::Missing),
             Err(source) => Err(ContextError::Unreadable { path, source }),
         }
     }
 
-    fn error(&self, error: &ContextError) -> RuntimeError {
+    fn explain_error(&self, error: &ContextError) -> RuntimeError {
         let message = format!(
             "{error}\nhint: choose one of `docker context ls`, or use the default engine: {}",
-            self.how_to_leave()
+            self.command_to_leave()
         );
-        RuntimeError {
-            op: "use",
-            target: self.to_string(),
-            said: message,
-            fault: Fault::Other,
-        }
+        RuntimeError::new(Fault::Other, message).with_action("use", &self.to_string())
     }
 }
 
@@ -203,28 +194,31 @@ impl Settings {
         if let Some(address) = self.host {
             return Ok(Endpoint {
                 address,
-                origin: Origin::Variable,
+                source: EndpointSource::Variable,
             });
         }
 
         let Some(context) = self.selected_context() else {
             return Ok(Endpoint {
                 address: default_address(),
-                origin: Origin::Default,
+                source: EndpointSource::Default,
             });
         };
         let address = context
             .read_address(self.config_dir.as_deref())
-            .map_err(|error| context.error(&error))?;
+            .map_err(|error| context.explain_error(&error))?;
         Ok(Endpoint {
             address: address.unwrap_or_else(default_address),
-            origin: Origin::Context(context),
+            source: EndpointSource::Context(context),
         })
     }
 
     fn selected_context(&self) -> Option<Context> {
         let name = self.context.clone().or_else(|| self.current_context())?;
-        (name != DEFAULT_CONTEXT).then_some(Context {
+        if name == DEFAULT_CONTEXT {
+            return None;
+        }
+        Some(Context {
             name,
             is_from_variable: self.context.is_some(),
         })
@@ -233,15 +227,17 @@ impl Settings {
     /// `docker` too goes on without a configuration that it cannot read.
     fn current_context(&self) -> Option<String> {
         let config = read_json(&self.config_dir.as_ref()?.join("config.json")).ok()?;
-        text(&config["currentContext"])
+        non_empty_text(&config["currentContext"])
     }
 }
 
 /// The folder with the settings of the `docker` program.
 pub(super) fn config_dir() -> Option<PathBuf> {
-    env::var("DOCKER_CONFIG")
-        .map(PathBuf::from)
-        .or_else(|| Some(Path::new(&env::var("HOME")?).join(".docker")))
+    if let Some(dir) = env::var("DOCKER_CONFIG") {
+        return Some(dir.into());
+    }
+    let home = env::var("HOME")?;
+    Some(Path::new(&home).join(".docker"))
 }
 
 fn default_address() -> String {
@@ -255,7 +251,7 @@ fn read_json(path: &Path) -> std::io::Result<Value> {
     Ok(serde_json::from_slice(&std::fs::read(path)?)?)
 }
 
-fn text(value: &Value) -> Option<String> {
+fn non_empty_text(value: &Value) -> Option<String> {
     value
         .as_str()
         .filter(|text| !text.is_empty())
@@ -320,13 +316,10 @@ mod tests {
             (None, None, r#"{"currentContext":""}"#, &default),
             (None, None, "no JSON", &default),
         ] {
-            assert_eq!(
-                choose(host, context, config, DESKTOP)
-                    .expect("chosen")
-                    .to_string(),
-                expected
-            );
+            let endpoint = choose(host, context, config, DESKTOP).unwrap();
+            assert_eq!(endpoint.to_string(), expected);
         }
+
         assert_eq!(
             Settings::default().choose().expect("chosen").to_string(),
             default
@@ -363,7 +356,7 @@ mod tests {
         let meta = DESKTOP.replace("unix:///d.sock", "ssh://me:secret@builder.test");
         let endpoint = choose(None, None, DESKTOP_IS_CURRENT, &meta).expect("chosen");
 
-        let error = endpoint.socket().expect_err("remote").to_string();
+        let error = endpoint.socket_path().expect_err("remote").to_string();
         assert!(error.contains("at ssh://builder.test (from the current Docker context \"desktop-linux\"): only unix://"), "{error}");
         assert!(error.ends_with("docker context use default"), "{error}");
     }

@@ -2,24 +2,25 @@
 
 use bollard::container::LogOutput;
 use bollard::exec::{CreateExecOptions, ResizeExecOptions, StartExecOptions, StartExecResults};
+use bytes::Bytes;
 use futures_util::StreamExt;
 
-use super::{DockerEngine, failed, on};
-use crate::engine::api::{Exec, Fault, Pipe, Result};
+use super::DockerEngine;
+use crate::engine::api::{Exec, Pipe};
+use crate::engine::error::{Fault, Result, RuntimeError};
+
+const OUTPUT_BUFFER_BYTES: usize = 64 * 1024;
 
 impl DockerEngine {
     /// Starts a command in a container with additional variables (`NAME=VALUE`), and with a terminal if `tty` is set.
-    ///
-    /// # Errors
-    /// As [`Runtime::exec`].
     pub async fn start_exec(
         &self,
-        name: &str,
+        container: &str,
         argv: &[String],
         env: Vec<String>,
         tty: bool,
     ) -> Result<Exec> {
-        let options = CreateExecOptions {
+        let create_options = CreateExecOptions {
             attach_stdin: Some(true),
             attach_stdout: Some(true),
             attach_stderr: Some(true),
@@ -28,26 +29,26 @@ impl DockerEngine {
             cmd: Some(argv.to_vec()),
             ..Default::default()
         };
-        let id = self.api.create_exec(name, options).await?.id;
-        let options = StartExecOptions {
+        let id = self.api.create_exec(container, create_options).await?.id;
+
+        let start_options = StartExecOptions {
             tty,
-            output_capacity: Some(64 * 1024),
+            output_capacity: Some(OUTPUT_BUFFER_BYTES),
             ..Default::default()
         };
-        let StartExecResults::Attached { output, input } =
-            self.api.start_exec(&id, Some(options)).await?
-        else {
-            return Err(failed(
-                Fault::Other,
-                "the engine did not attach to its output".into(),
-            ));
+        let started = self.api.start_exec(&id, Some(start_options)).await?;
+        let StartExecResults::Attached { output, input } = started else {
+            let message = "the engine did not attach to its output".to_owned();
+            return Err(RuntimeError::new(Fault::Other, message));
         };
-        let target = name.to_owned();
-        let output = output.map(move |piece| match piece {
-            Ok(LogOutput::StdErr { message }) => Ok((Pipe::Err, message)),
-            Ok(piece) => Ok((Pipe::Out, piece.into_bytes())),
-            Err(e) => Err(on("follow a command in container", &target)(e)),
-        });
+
+        let container = container.to_owned();
+        let output =
+            output.map(move |chunk| match chunk {
+                Ok(chunk) => Ok(pipe_and_bytes(chunk)),
+                Err(error) => Err(RuntimeError::from(error)
+                    .with_action("follow a command in container", &container)),
+            });
         Ok(Exec {
             id,
             input,
@@ -55,20 +56,20 @@ impl DockerEngine {
         })
     }
 
-    /// Sets the size of a command's terminal.
-    ///
-    /// # Errors
-    /// The command has ended.
-    pub async fn resize(&self, exec: &str, (rows, columns): (u16, u16)) -> Result<()> {
-        Ok(self
-            .api
-            .resize_exec(
-                exec,
-                ResizeExecOptions {
-                    height: rows,
-                    width: columns,
-                },
-            )
-            .await?)
+    /// Fails if the command has ended.
+    // RENAME: resize_terminal
+    pub async fn resize(&self, exec_id: &str, (rows, columns): (u16, u16)) -> Result<()> {
+        let options = ResizeExecOptions {
+            height: rows,
+            width: columns,
+        };
+        Ok(self.api.resize_exec(exec_id, options).await?)
+    }
+}
+
+fn pipe_and_bytes(chunk: LogOutput) -> (Pipe, Bytes) {
+    match chunk {
+        LogOutput::StdErr { message } => (Pipe::Err, message),
+        other => (Pipe::Out, other.into_bytes()),
     }
 }

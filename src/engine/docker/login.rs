@@ -39,17 +39,10 @@ pub(super) enum LoginError {
 pub(super) struct Registry(String);
 
 impl Registry {
-    /// The first part of an image's name is a registry only if it could not be a user of Docker Hub.
-    pub(super) fn of_image(image: &str) -> Self {
+    pub(super) fn for_image(image: &str) -> Self {
         let name = match image.split_once('/') {
             Some(("docker.io" | "index.docker.io", _)) => DOCKER_HUB,
-            Some((host, _))
-                if host == "localhost"
-                    || host.contains(['.', ':'])
-                    || host.contains(char::is_uppercase) =>
-            {
-                host
-            }
+            Some((first_part, _)) if is_registry_host(first_part) => first_part,
             _ => DOCKER_HUB,
         };
         Self(name.to_owned())
@@ -72,8 +65,12 @@ impl Registry {
         let (sender, receiver) = oneshot::channel();
 
         // not one of tokio's threads: joinder could not exit while a helper hangs
-        let (registry, path) = (self.clone(), config.clone());
-        std::thread::spawn(move || drop(sender.send(registry.read_credentials(path))));
+        let registry = self.clone();
+        let path = config.clone();
+        std::thread::spawn(move || {
+            // nobody receives it after the timeout
+            let _ = sender.send(registry.read_credentials(path));
+        });
 
         match timeout(HELPER_TIMEOUT, receiver).await {
             Ok(Ok(credentials)) => credentials,
@@ -134,9 +131,16 @@ impl Registry {
     }
 }
 
+/// The first part of an image's name is a registry only if it could not be a user of Docker Hub.
+fn is_registry_host(first_part: &str) -> bool {
+    first_part == "localhost"
+        || first_part.contains(['.', ':'])
+        || first_part.contains(char::is_uppercase)
+}
+
 /// bollard writes credentials in standard base64, but the engine reads the alphabet for URLs and ignores a header that it cannot read.
 /// They differ for passwords with `~`, `?` or `>`.
-pub(super) fn correct_header<B>(mut request: Request<B>) -> Request<B> {
+pub(super) fn correct_auth_header<B>(mut request: Request<B>) -> Request<B> {
     if let Some(header) = request.headers_mut().get_mut("x-registry-auth")
         && let Ok(text) = header.to_str()
         && let Ok(corrected) = HeaderValue::from_str(&text.replace('+', "-").replace('/', "_"))
@@ -161,7 +165,7 @@ mod tests {
             ("localhost/node", "localhost"),
             ("[::1]:5000/node", "[::1]:5000"),
         ] {
-            assert_eq!(Registry::of_image(image).0, registry, "{image}");
+            assert_eq!(Registry::for_image(image).0, registry, "{image}");
         }
     }
 }

@@ -9,9 +9,11 @@ use bollard::query_parameters::CreateImageOptions;
 use futures_util::TryStreamExt;
 use tokio::time::{Instant, sleep_until};
 
+use super::DockerEngine;
+use super::error::contains_any;
 use super::login::Registry;
-use super::{DockerEngine, failed};
-use crate::engine::api::{Fault, Pulling, Result, RuntimeError};
+use crate::engine::api::Pulling;
+use crate::engine::error::{Fault, Result, RuntimeError};
 use crate::sys::clock::human;
 use crate::sys::secret::mask;
 use crate::sys::wait::extended;
@@ -20,7 +22,7 @@ use crate::sys::wait::extended;
 const IDLE_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Parts of the engine's message, in lower case, if a registry wants another login. The status is 404 or 500 for all of them.
-const REFUSALS: [&str; 8] = [
+const LOGIN_REFUSALS: [&str; 8] = [
     "unauthorized",
     "denied",
     "403 forbidden",
@@ -40,38 +42,37 @@ impl DockerEngine {
         name: &str,
         on_progress: &mut OnProgress<'_>,
     ) -> Result<()> {
-        let registry = Registry::of_image(name);
+        let registry = Registry::for_image(name);
         let credentials = match &self.config_dir {
             Some(dir) => registry.credentials(dir).await,
             None => Ok(None),
         };
 
         let login_problem = match credentials {
-            Ok(Some(credentials)) => match self.pull_as(name, Some(credentials), on_progress).await
-            {
-                Err(error) if is_refusal(&error) => {
-                    format!("with your login: {}", mask(&error.said))
+            Ok(Some(credentials)) => {
+                let result = self.pull_once(name, Some(credentials), on_progress).await;
+                match result {
+                    Err(error) if is_login_refusal(&error) => {
+                        format!("with your login: {}", mask(&error.said))
+                    }
+                    result => return result,
                 }
-                result => return result,
-            },
+            }
             Ok(None) => "you are not logged in".to_owned(),
             Err(error) => error.to_string(),
         };
 
-        match self.pull_as(name, None, on_progress).await {
-            Err(error) if is_refusal(&error) => {
-                let message = format!(
-                    "{} ({login_problem}; to log in: {})",
-                    error.said,
-                    registry.login_command()
-                );
-                Err(failed(Fault::NotFound, message))
+        match self.pull_once(name, None, on_progress).await {
+            Err(error) if is_login_refusal(&error) => {
+                let command = registry.login_command();
+                let message = format!("{} ({login_problem}; to log in: {command})", error.said);
+                Err(RuntimeError::new(Fault::NotFound, message))
             }
             result => result,
         }
     }
 
-    async fn pull_as(
+    async fn pull_once(
         &self,
         name: &str,
         credentials: Option<DockerCredentials>,
@@ -82,22 +83,21 @@ impl DockerEngine {
             ..Default::default()
         };
         let mut messages = self.api.create_image(Some(options), None, credentials);
-        let mut layers = Layers::new();
+        let mut state = PullState::new();
 
         loop {
             // if a registry stops in the middle of a layer, Docker waits, and some versions report the same number of bytes again and again
+            let idle_timeout = sleep_until(state.last_change + extended(IDLE_TIMEOUT));
             let message = tokio::select! {
                 message = messages.try_next() => message?,
-                () = sleep_until(layers.last_change + extended(IDLE_TIMEOUT)), if layers.wait_for_registry() => {
-                    return Err(failed(Fault::Late, format!("no data for {}", human(extended(IDLE_TIMEOUT)))));
-                }
+                () = idle_timeout, if state.is_waiting_for_registry() => return Err(idle_error()),
             };
             let Some(message) = message else {
                 return Ok(());
             };
 
-            layers.update_status(&message);
-            if let Some(progress) = layers.update_bytes(message) {
+            state.update_status(&message);
+            if let Some(progress) = state.update_bytes(message) {
                 on_progress(progress);
             }
         }
@@ -105,86 +105,102 @@ impl DockerEngine {
 }
 
 /// The state of a pull, from the engine's messages.
-struct Layers {
-    /// The last status of each layer, with its bytes.
-    statuses: BTreeMap<Option<String>, (Option<String>, Option<i64>)>,
-    /// Bytes done and in total, by status and layer.
-    bytes: BTreeMap<String, BTreeMap<String, (u64, u64)>>,
+struct PullState {
+    /// By layer; `None` stands for messages about the entire image.
+    last_reports: BTreeMap<Option<String>, LayerReport>,
+    /// By status, then by layer.
+    bytes: BTreeMap<String, BTreeMap<String, LayerBytes>>,
     last_change: Instant,
 }
 
-impl Layers {
+#[derive(Clone, PartialEq, Eq)]
+struct LayerReport {
+    status: Option<String>,
+    done_bytes: Option<i64>,
+}
+
+struct LayerBytes {
+    done: u64,
+    total: u64,
+}
+
+impl PullState {
     fn new() -> Self {
         Self {
-            statuses: BTreeMap::new(),
+            last_reports: BTreeMap::new(),
             bytes: BTreeMap::new(),
             last_change: Instant::now(),
         }
     }
 
-    /// Does the pull need data from the registry? Unpacking can be silent for minutes.
-    fn wait_for_registry(&self) -> bool {
-        let statuses: Vec<&str> = self
-            .statuses
-            .values()
-            .filter_map(|(status, _)| status.as_deref())
-            .collect();
-        let has_no_layers_yet = statuses
-            .iter()
+    /// Only then silence is a problem: unpacking can be silent for minutes.
+    fn is_waiting_for_registry(&self) -> bool {
+        let has_no_layers_yet = self
+            .statuses()
             .all(|status| status.starts_with("Pulling from"));
+        let is_downloading = self
+            .statuses()
+            .any(|status| matches!(status, "Pulling fs layer" | "Downloading"));
+        has_no_layers_yet || is_downloading
+    }
 
-        has_no_layers_yet
-            || statuses
-                .iter()
-                .any(|status| ["Pulling fs layer", "Downloading"].contains(status))
+    fn statuses(&self) -> impl Iterator<Item = &str> {
+        self.last_reports
+            .values()
+            .filter_map(|report| report.status.as_deref())
     }
 
     fn update_status(&mut self, message: &CreateImageInfo) {
-        let status = (
-            message.status.clone(),
-            message
-                .progress_detail
-                .as_ref()
-                .and_then(|detail| detail.current),
-        );
-        if self.statuses.insert(message.id.clone(), status.clone()) != Some(status) {
+        let detail = message.progress_detail.as_ref();
+        let report = LayerReport {
+            status: message.status.clone(),
+            done_bytes: detail.and_then(|detail| detail.current),
+        };
+
+        let previous = self.last_reports.insert(message.id.clone(), report.clone());
+        if previous != Some(report) {
             self.last_change = Instant::now();
         }
     }
 
     /// Returns the sum over all layers that have had the message's status; `None` if the message has no numbers.
     fn update_bytes(&mut self, message: CreateImageInfo) -> Option<Pulling> {
-        let (doing, layer, detail) = (message.status?, message.id?, message.progress_detail?);
-        let bytes = (
-            u64::try_from(detail.current?).ok()?,
-            u64::try_from(detail.total?).ok()?,
-        );
+        let status = message.status?;
+        let layer_id = message.id?;
+        let detail = message.progress_detail?;
+        let bytes = LayerBytes {
+            done: u64::try_from(detail.current?).ok()?,
+            total: u64::try_from(detail.total?).ok()?,
+        };
 
-        let layers = self.bytes.entry(doing.clone()).or_default();
-        layers.insert(layer, bytes);
+        let layers = self.bytes.entry(status.clone()).or_default();
+        layers.insert(layer_id, bytes);
 
-        let done = layers.values().map(|(done, _)| done).sum();
-        let total = layers.values().map(|(_, total)| total).sum();
-        Some(Pulling { doing, done, total })
+        Some(Pulling {
+            doing: status,
+            done: layers.values().map(|layer| layer.done).sum(),
+            total: layers.values().map(|layer| layer.total).sum(),
+        })
     }
+}
+
+fn idle_error() -> RuntimeError {
+    let message = format!("no data for {}", human(extended(IDLE_TIMEOUT)));
+    RuntimeError::new(Fault::Late, message)
 }
 
 /// Without a tag, the engine would pull all tags.
 fn with_tag(name: &str) -> String {
-    let has_tag = name
-        .rsplit('/')
-        .next()
-        .is_some_and(|last| last.contains([':', '@']));
-    if has_tag {
+    let last_part = name.rsplit('/').next().unwrap_or(name);
+    if last_part.contains([':', '@']) {
         name.to_owned()
     } else {
         format!("{name}:latest")
     }
 }
 
-fn is_refusal(error: &RuntimeError) -> bool {
-    let message = error.said.to_lowercase();
+fn is_login_refusal(error: &RuntimeError) -> bool {
     // the engine may also be denied access to its own files
-    let message = message.replace("permission denied", "");
-    REFUSALS.iter().any(|refusal| message.contains(refusal))
+    let message = error.said.to_lowercase().replace("permission denied", "");
+    contains_any(&message, &LOGIN_REFUSALS)
 }

@@ -4,136 +4,139 @@
 use std::io;
 use std::path::Path;
 
-use super::containers::{Build, Say, WORK};
-use super::etcd::PASSWD;
-use super::variant::{Sources, VariantRequest};
+use super::plan::ETCD_IMAGE_PASSWD;
+use super::variant_files::VariantFiles;
+use super::variant_request::VariantRequest;
 use crate::engine::label::{ETCD, KUBERNETES};
-use crate::engine::{Archive, Image, Runtime};
-use crate::image::error::{ImageError, OnPath};
+use crate::engine::{Archive, Image};
+use crate::image::container::dockerfile::{DockerfileBuild, SCRIPT_DIR};
+use crate::image::error::{ImageError, PathContext};
 use crate::image::lookup::local_images::reference;
+use crate::image::session::Session;
 use crate::image::version::Version;
-use crate::sys::stop::Stop;
 
 /// The contents of a node image that is derived.
 pub(crate) struct NodeRecipe<'a> {
     pub(crate) base: &'a Image,
     pub(crate) kubernetes: &'a Version,
     /// The files of that version, unless the base has it.
-    pub(crate) release: Option<&'a Sources>,
+    pub(crate) release: Option<&'a VariantFiles>,
     pub(crate) etcd: &'a Version,
     /// An image of that version of etcd alone, unless the base has it.
     pub(crate) etcd_image: Option<&'a Image>,
 }
 
+impl NodeRecipe<'_> {
+    pub(crate) async fn build(&self, session: Session<'_>, name: &str) -> Result<(), ImageError> {
+        let build = DockerfileBuild::new(session)?;
+        let context = self
+            .build_context()
+            .path_context("read the files for", Path::new(name))?;
+        let dockerfile = self.dockerfile(&build.label());
+        build.run(name, &dockerfile, context).await
+    }
+
+    fn build_context(&self) -> io::Result<Archive> {
+        let request = VariantRequest {
+            additional: true,
+            ..VariantRequest::default()
+        };
+        let mut context = match self.release {
+            Some(release) => release.build_context(&request)?,
+            None => VariantFiles::default().build_context(&request)?,
+        };
+
+        context.file(
+            "/work/etcd-version",
+            0o644,
+            self.etcd.to_string().as_bytes(),
+        )?;
+        Ok(context)
+    }
+
+    fn dockerfile(&self, build_label: &str) -> String {
+        let mut lines = Vec::new();
+        if let Some(image) = self.etcd_image {
+            lines.push(format!("FROM {} AS etcd", reference(image)));
+        }
+
+        let kubernetes = self.kubernetes.tagged();
+        let etcd = self.etcd;
+        lines.push(format!("FROM {} AS files", reference(self.base)));
+        lines.push(format!(
+            r#"LABEL {build_label} {KUBERNETES}="{kubernetes}" {ETCD}="{etcd}""#
+        ));
+        if self.release.is_some() {
+            lines.push("COPY files /".to_owned());
+        }
+
+        lines.push("FROM files AS work".to_owned());
+        lines.push(format!("COPY work {SCRIPT_DIR}"));
+        if self.etcd_image.is_some() {
+            lines.push(format!("COPY --from=etcd / {SCRIPT_DIR}/etcd"));
+        }
+        lines.push(format!("RUN {SCRIPT_DIR}/run new"));
+
+        lines.push("FROM files".to_owned());
+        lines.push(format!("COPY --from=work {SCRIPT_DIR}/new /"));
+        lines.join("\n") + "\n"
+    }
+}
+
 /// Where etcd's programs come from.
 pub(crate) enum EtcdSource {
     NodeImage(Image),
-    /// etcd's own image.
-    Published(Image),
+    OfficialImage(Image),
 }
 
-pub(crate) async fn node_image(
-    name: &str,
-    recipe: &NodeRecipe<'_>,
-    runtime: &dyn Runtime,
-    stop: &Stop,
-    say: &Say<'_>,
-) -> Result<(), ImageError> {
-    let build = Build::new(runtime, stop)?;
-    let context = node_context(recipe).on("read the files for", Path::new(name))?;
-    build
-        .run(name, &node_dockerfile(recipe, &build.label()), context, say)
-        .await
+impl EtcdSource {
+    pub(crate) fn image(&self) -> &Image {
+        match self {
+            Self::NodeImage(image) | Self::OfficialImage(image) => image,
+        }
+    }
+
+    /// Makes an image with the layout that `joinder build etcd-image` gives.
+    pub(crate) async fn build_etcd_image(
+        &self,
+        session: Session<'_>,
+        name: &str,
+        version: &Version,
+    ) -> Result<(), ImageError> {
+        let build = DockerfileBuild::new(session)?;
+        let dockerfile = self.dockerfile(&build.label(), version);
+        let context =
+            etcd_build_context().path_context("pack the build context of", Path::new(name))?;
+        build.run(name, &dockerfile, context).await
+    }
+
+    fn dockerfile(&self, build_label: &str, version: &Version) -> String {
+        let mut lines = vec![format!("FROM {} AS source", reference(self.image()))];
+        let programs_dir = match self {
+            Self::OfficialImage(_) => "/usr/local/bin".to_owned(),
+            Self::NodeImage(_) => {
+                lines.push(format!("LABEL {build_label}"));
+                lines.push(format!("COPY work {SCRIPT_DIR}"));
+                lines.push(format!("RUN {SCRIPT_DIR}/run take_etcd {version}"));
+                format!("{SCRIPT_DIR}/out")
+            }
+        };
+
+        lines.push("FROM scratch".to_owned());
+        lines.push(format!(r#"LABEL {build_label} {ETCD}="{version}""#));
+        lines.push("COPY files /".to_owned());
+        lines.push(format!(
+            "COPY --from=source {programs_dir}/ /usr/local/bin/"
+        ));
+        lines.push(r#"ENTRYPOINT ["/usr/local/bin/etcd"]"#.to_owned());
+        lines.join("\n") + "\n"
+    }
 }
 
-fn node_context(recipe: &NodeRecipe<'_>) -> io::Result<Archive> {
-    let request = VariantRequest {
-        additional: true,
-        ..VariantRequest::default()
-    };
-    let mut context = recipe
-        .release
-        .unwrap_or(&Sources::default())
-        .context(&request)?;
-    context.file(
-        "/work/etcd-version",
-        0o644,
-        recipe.etcd.to_string().as_bytes(),
-    )?;
-    Ok(context)
-}
-
-fn node_dockerfile(recipe: &NodeRecipe<'_>, build_label: &str) -> String {
-    let mut lines = Vec::new();
-    lines.extend(
-        recipe
-            .etcd_image
-            .map(|image| format!("FROM {} AS etcd", reference(image))),
-    );
-
-    lines.push(format!("FROM {} AS files", reference(recipe.base)));
-    lines.push(format!(
-        r#"LABEL {build_label} {KUBERNETES}="{}" {ETCD}="{}""#,
-        recipe.kubernetes.tagged(),
-        recipe.etcd
-    ));
-    lines.extend(recipe.release.map(|_| "COPY files /".to_owned()));
-
-    lines.push(format!("FROM files AS work\nCOPY work {WORK}"));
-    lines.extend(
-        recipe
-            .etcd_image
-            .map(|_| format!("COPY --from=etcd / {WORK}/etcd")),
-    );
-    lines.push(format!("RUN {WORK}/run new"));
-
-    lines.push(format!("FROM files\nCOPY --from=work {WORK}/new /\n"));
-    lines.join("\n")
-}
-
-/// Makes an image with the layout that `joinder build etcd-image` gives.
-pub(crate) async fn etcd_image(
-    name: &str,
-    version: &Version,
-    source: &EtcdSource,
-    runtime: &dyn Runtime,
-    stop: &Stop,
-    say: &Say<'_>,
-) -> Result<(), ImageError> {
-    let build = Build::new(runtime, stop)?;
-    let label = build.label();
-    let (first_stage, programs) = match source {
-        EtcdSource::Published(image) => (
-            format!("FROM {} AS source", reference(image)),
-            "/usr/local/bin".to_owned(),
-        ),
-        EtcdSource::NodeImage(image) => (
-            format!(
-                "FROM {} AS source\nLABEL {label}\nCOPY work {WORK}\nRUN {WORK}/run take_etcd {version}",
-                reference(image)
-            ),
-            format!("{WORK}/out"),
-        ),
-    };
-    let dockerfile = format!(
-        "{first_stage}\n\
-         FROM scratch\nLABEL {label} {ETCD}=\"{version}\"\nCOPY files /\nCOPY --from=source {programs}/ /usr/local/bin/\n\
-         ENTRYPOINT [\"/usr/local/bin/etcd\"]\n"
-    );
-
-    build
-        .run(
-            name,
-            &dockerfile,
-            etcd_context().on("pack the build context of", Path::new(name))?,
-            say,
-        )
-        .await
-}
-
-fn etcd_context() -> io::Result<Archive> {
+fn etcd_build_context() -> io::Result<Archive> {
     let mut context = Archive::default();
-    context.file("/files/etc/passwd", 0o644, PASSWD.as_bytes())?;
+    context.file("/files/etc/passwd", 0o644, ETCD_IMAGE_PASSWD.as_bytes())?;
+
     // an archive creates the folders of its files
     for folder in ["var/lib", "var/log", "tmp", "root"] {
         context.file(&format!("/files/{folder}/.keep"), 0o644, b"")?;

@@ -1,28 +1,34 @@
-//! Binaries from Go modules. The module that is built here only has the commands as tools.
+//! Compiles binaries from Go modules. The module that is built here only has the commands as tools.
 
-use std::fmt::Write as _;
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::embedded::{GO_MOD, PAUSE, pinned};
-use super::host::{Task, run};
-use crate::image::error::{ImageError, OnPath};
+use super::component::{Component, STRIP_SYMBOLS};
+use super::embedded::{PAUSE_SOURCES, pinned_module};
+use super::go_mod_file::{UpstreamGoMod, generate_go_mod};
+use crate::image::error::{ImageError, PathContext};
+use crate::image::host::command::HostCommand;
+use crate::image::host::files::{read_text, write_text};
 use crate::image::version::Version;
 use crate::sys::stop::Stop;
 
-/// Maximum number of available versions in an error.
-const SHOWN_VERSIONS: usize = 12;
+/// How many of the available versions an error shows.
+const MAX_LISTED_VERSIONS: usize = 12;
 /// The file in a finished stage with the date of its version.
 const DATE_FILE: &str = "date";
-const NO_DATE: &str = "1970-01-01T00:00:01Z";
+const FALLBACK_DATE: &str = "1970-01-01T00:00:01Z";
 
 /// The output of `go mod download -json`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-pub(crate) struct Download {
+pub(crate) struct DownloadedModule {
+    /// Empty after a success.
     error: String,
+    /// The folder with its source.
     pub(crate) dir: PathBuf,
+    /// The file with its [`VersionInfo`].
     info: PathBuf,
     go_mod: PathBuf,
 }
@@ -30,430 +36,275 @@ pub(crate) struct Download {
 /// The module proxy's information about a version.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
-struct Info {
+struct VersionInfo {
     time: String,
 }
 
+/// Whether Go may change `go.mod`: its flag `-mod`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum GoModAccess {
+    Update,
+    ReadOnly,
+}
+
+/// A command with joinder's settings for Go.
+pub(crate) fn go_command(
+    action: String,
+    dir: &Path,
+    access: GoModAccess,
+    argv: &[&str],
+) -> HostCommand {
+    let mode = match access {
+        GoModAccess::Update => "mod",
+        GoModAccess::ReadOnly => "readonly",
+    };
+    let flags = format!("-mod={mode} -buildvcs=false -gcflags=all=-dwarf=false");
+
+    HostCommand::new(action, argv)
+        .working_dir(dir)
+        .env("CGO_ENABLED", "0")
+        // without debug information, which the linker removes anyway, and with fewer garbage collections, compiling takes a third less
+        .env("GOFLAGS", &flags)
+        .env("GOGC", "400")
+        .env("GOMEMLIMIT", "2GiB")
+        .env("GOWORK", "off")
+        .env("GO111MODULE", "on")
+        // a newer module may need a newer Go even to be downloaded; `local`, the default in Go's container images, refuses that
+        .env("GOTOOLCHAIN", "auto")
+}
+
 /// Builds a component into `dir/bin`, with its module in `dir`.
-pub(crate) async fn make(
+pub(super) async fn build_component(
     component: Component,
     version: &Version,
     dir: &Path,
     stop: &Stop,
 ) -> Result<(), ImageError> {
-    let download = fetch(component.modules()[0], version, dir, stop).await?;
-    let toolchain = toolchain(&download.dir, dir, stop).await?;
-    if let Some((go_mod, go_sum)) = pinned(component.name(), &version.tagged())? {
-        write(dir, "go.mod", &go_mod)?;
-        write(dir, "go.sum", &go_sum)?;
-    } else {
-        write(
-            dir,
-            "go.mod",
-            &module_text(
-                component,
-                version,
-                &Upstream::read(&read(&download.go_mod)?),
-            ),
-        )?;
-        let op = format!("find the modules that {} {version} needs", component.name());
-        let mut tidy = go(op, dir, "mod", &["go", "mod", "tidy"]);
-        tidy.env.extend(toolchain.clone());
-        run(&tidy, stop).await?;
-    }
-    let info: Info = serde_json::from_str(&read(&download.info)?).unwrap_or_default();
-    write(dir, DATE_FILE, &info.time)?;
-    let flags = component.linker_flags(version, &info.time);
-    build(
-        format!("build {} {version}", component.name()),
+    let upstream = download_module(component.main_module(), version, dir, stop).await?;
+    let toolchain = required_toolchain(&upstream.dir, dir, stop).await?;
+    let module = BuildModule {
         dir,
-        &flags,
-        component.packages(),
         toolchain,
         stop,
-    )
-    .await?;
+    };
+    module
+        .write_requirements(component, version, &upstream)
+        .await?;
+
+    let info: VersionInfo = serde_json::from_str(&read_text(&upstream.info)?).unwrap_or_default();
+    write_text(&dir.join(DATE_FILE), &info.time)?;
+
+    let action = format!("build {} {version}", component.name());
+    let linker_flags = component.linker_flags(version, &info.time);
+    module
+        .compile(action, &linker_flags, component.packages())
+        .await?;
+
     if component == Component::Etcd {
         // Go names a binary after its package
-        let from = dir.join("bin/server");
-        std::fs::rename(&from, dir.join("bin/etcd")).on("rename", &from)?;
+        let server = dir.join("bin/server");
+        fs::rename(&server, dir.join("bin/etcd")).path_context("rename", &server)?;
     }
     Ok(())
 }
 
-/// Builds the program of the pause image into `dir/bin`, from joinder's own source without any modules.
-pub(crate) async fn pause(dir: &Path, stop: &Stop) -> Result<(), ImageError> {
-    for (name, text) in PAUSE {
-        write(dir, name, text)?;
+/// Builds the program of the pause image into `dir/bin`. It needs no other modules.
+pub(super) async fn build_pause(dir: &Path, stop: &Stop) -> Result<(), ImageError> {
+    for (name, text) in PAUSE_SOURCES {
+        write_text(&dir.join(name), text)?;
     }
-    build("build pause".into(), dir, "-s -w", &["."], None, stop).await
-}
 
-async fn build(
-    op: String,
-    dir: &Path,
-    flags: &str,
-    packages: &[&str],
-    toolchain: Option<Toolchain>,
-    stop: &Stop,
-) -> Result<(), ImageError> {
-    // if Go is killed, its temporary files are removed with the unfinished stage
-    let scratch = dir.join("tmp");
-    std::fs::create_dir(&scratch).on("make the folder", &scratch)?;
-    let mut task = go(
-        op,
+    let module = BuildModule {
         dir,
-        "readonly",
-        &[&["go", "build", "-o", "bin/", "-ldflags", flags], packages].concat(),
-    );
-    task.env.push(("GOTMPDIR", scratch.display().to_string()));
-    task.env.extend(toolchain);
-    run(&task, stop).await?;
-    std::fs::remove_dir_all(&scratch).on("remove", &scratch)
+        toolchain: None,
+        stop,
+    };
+    module
+        .compile("build pause".into(), STRIP_SYMBOLS, &["."])
+        .await
 }
 
-fn write(dir: &Path, name: &str, text: &str) -> Result<(), ImageError> {
-    let path = dir.join(name);
-    std::fs::write(&path, text).on("write", &path)
+/// The module in a stage's folder, in which the programs are compiled.
+struct BuildModule<'a> {
+    dir: &'a Path,
+    /// Another version of Go than the machine's, as in `go1.24.6`.
+    toolchain: Option<String>,
+    stop: &'a Stop,
 }
 
-/// The variable that selects another Go version than the machine's.
-type Toolchain = (&'static str, String);
+impl BuildModule<'_> {
+    /// Writes `go.mod` and `go.sum`: the pinned ones, else new ones.
+    async fn write_requirements(
+        &self,
+        component: Component,
+        version: &Version,
+        upstream: &DownloadedModule,
+    ) -> Result<(), ImageError> {
+        if let Some(pinned) = pinned_module(component.name(), &version.tagged())? {
+            write_text(&self.dir.join("go.mod"), &pinned.go_mod)?;
+            return write_text(&self.dir.join("go.sum"), &pinned.go_sum);
+        }
+
+        let upstream_go_mod = UpstreamGoMod::parse(&read_text(&upstream.go_mod)?);
+        let go_mod = generate_go_mod(component, version, &upstream_go_mod);
+        write_text(&self.dir.join("go.mod"), &go_mod)?;
+
+        let action = format!("find the modules that {} {version} needs", component.name());
+        let tidy = go_command(
+            action,
+            self.dir,
+            GoModAccess::Update,
+            &["go", "mod", "tidy"],
+        );
+        self.run_with_toolchain(tidy).await
+    }
+
+    async fn compile(
+        &self,
+        action: String,
+        linker_flags: &str,
+        packages: &[&str],
+    ) -> Result<(), ImageError> {
+        // if Go is killed, its temporary files are removed with the unfinished stage
+        let temp_dir = self.dir.join("tmp");
+        fs::create_dir(&temp_dir).path_context("make the folder", &temp_dir)?;
+
+        let argv = ["go", "build", "-o", "bin/", "-ldflags", linker_flags];
+        let build = go_command(action, self.dir, GoModAccess::ReadOnly, &argv)
+            .args(packages)
+            .env("GOTMPDIR", &temp_dir.display().to_string());
+        self.run_with_toolchain(build).await?;
+
+        fs::remove_dir_all(&temp_dir).path_context("remove", &temp_dir)
+    }
+
+    async fn run_with_toolchain(&self, mut command: HostCommand) -> Result<(), ImageError> {
+        if let Some(toolchain) = &self.toolchain {
+            command = command.env("GOTOOLCHAIN", toolchain);
+        }
+        command.run(self.stop).await?;
+        Ok(())
+    }
+}
 
 /// The Go version in a release's `.go-version`, if the machine has another minor version: since Go 1.26, `net/url` refuses an IPv4
 /// address in brackets, and kubeadm 1.34.0 then fails in preflight on every cluster (`HTTPProxyCIDR`).
-async fn toolchain(
-    source: &Path,
+async fn required_toolchain(
+    source_dir: &Path,
     dir: &Path,
     stop: &Stop,
-) -> Result<Option<Toolchain>, ImageError> {
-    let Ok(named) = std::fs::read_to_string(source.join(".go-version")) else {
+) -> Result<Option<String>, ImageError> {
+    let Ok(required) = fs::read_to_string(source_dir.join(".go-version")) else {
         return Ok(None);
     };
-    let ours = run(
-        &go(
-            "ask Go for its version".into(),
-            dir,
-            "mod",
-            &["go", "env", "GOVERSION"],
-        ),
-        stop,
-    )
-    .await?;
-    Ok(other_minor(named.trim(), ours.trim())
-        .then(|| ("GOTOOLCHAIN", format!("go{}", named.trim()))))
+    let required = required.trim();
+
+    let action = "ask Go for its version".to_owned();
+    let query = go_command(
+        action,
+        dir,
+        GoModAccess::Update,
+        &["go", "env", "GOVERSION"],
+    );
+    let installed = query.run(stop).await?;
+
+    if requires_other_minor(required, installed.trim()) {
+        Ok(Some(format!("go{required}")))
+    } else {
+        Ok(None)
+    }
 }
 
-/// Whether versions such as `1.24.6` and `go1.26.8` differ in the minor version.
-fn other_minor(named: &str, ours: &str) -> bool {
-    let minor = |version: &str| {
-        version
-            .trim_start_matches("go")
-            .split('.')
-            .take(2)
-            .collect::<Vec<_>>()
-            .join(".")
-    };
-    !named.is_empty() && minor(named) != minor(ours)
+fn requires_other_minor(required: &str, installed: &str) -> bool {
+    !required.is_empty() && major_and_minor(required) != major_and_minor(installed)
+}
+
+/// The first two numbers of `1.24.6` or `go1.26.8`.
+fn major_and_minor(go_version: &str) -> Vec<&str> {
+    go_version
+        .trim_start_matches("go")
+        .split('.')
+        .take(2)
+        .collect()
 }
 
 /// The date of the version in a finished stage's `bin`; a fixed time for other folders.
-pub(crate) fn commit_date(bin: &Path) -> String {
-    let date = bin
-        .parent()
-        .and_then(|stage| std::fs::read_to_string(stage.join(DATE_FILE)).ok());
-    date.filter(|d| !d.is_empty())
-        .unwrap_or_else(|| NO_DATE.to_owned())
+pub(super) fn commit_date(bin_dir: &Path) -> String {
+    if let Some(stage_dir) = bin_dir.parent()
+        && let Ok(date) = fs::read_to_string(stage_dir.join(DATE_FILE))
+        && !date.is_empty()
+    {
+        return date;
+    }
+    FALLBACK_DATE.to_owned()
 }
 
-/// Downloads the module; for an unknown version, the error lists the known ones.
-pub(crate) async fn fetch(
-    module: &str,
+/// Downloads a module into Go's cache; for an unknown version, the error lists the known ones.
+pub(crate) async fn download_module(
+    module: &'static str,
     version: &Version,
-    dir: &Path,
+    working_dir: &Path,
     stop: &Stop,
-) -> Result<Download, ImageError> {
-    let at = format!("{module}@{}", version.tagged());
-    // for an unknown version, `go mod download -json` reports the error on its standard output and fails
-    let script = r#"go mod download -json "$1" || true"#;
-    let said = run(
-        &go(
-            format!("download {at}"),
-            dir,
-            "mod",
-            &["sh", "-c", script, "sh", &at],
-        ),
-        stop,
-    )
-    .await?;
-    let download: Download = serde_json::from_str(&said).map_err(|e| {
-        ImageError::Other(format!(
-            "cannot download a Go module: `go mod download -json {at}` said {said:?}: {e}"
-        ))
-    })?;
+) -> Result<DownloadedModule, ImageError> {
+    let version = version.tagged();
+    let query = format!("{module}@{version}");
+    let download = run_go_mod_download(&query, working_dir, stop).await?;
     if download.error.is_empty() {
         return Ok(download);
     }
-    let listed = run(
-        &go(
-            format!("list the versions of {module}"),
-            dir,
-            "mod",
-            &["go", "list", "-m", "-versions", module],
-        ),
-        stop,
-    )
-    .await;
-    let listed = listed.unwrap_or_default();
-    let versions: Vec<&str> = listed.split_whitespace().skip(1).collect();
-    if versions.is_empty() {
+
+    let available = list_newest_versions(module, working_dir, stop).await;
+    if available.is_empty() {
         // not even the list is available: the cause is the network, not the version
         return Err(ImageError::Command {
-            op: format!("download {at}"),
-            command: format!("go mod download {at}"),
+            action: format!("download {query}"),
+            command: format!("go mod download {query}"),
             status: "an error".into(),
-            said: download.error,
+            output: download.error,
         });
     }
-    let served = versions[versions.len().saturating_sub(SHOWN_VERSIONS)..].join(", ");
-    let said = download.error.lines().next().unwrap_or_default();
-    let version = version.tagged();
-    Err(ImageError::Other(format!(
-        "{module} {version} is not available as a Go module: {said}\nhint: available versions are {served}"
-    )))
+
+    let reason = download.error.lines().next().unwrap_or_default();
+    Err(ImageError::UnknownModuleVersion {
+        module,
+        version,
+        reason: reason.to_owned(),
+        available,
+    })
 }
 
-pub(crate) fn go(op: String, dir: &Path, mode: &str, argv: &[&str]) -> Task {
-    let mut task = Task::new(op, argv);
-    task.dir = Some(dir.to_owned());
-    task.env = vec![
-        ("CGO_ENABLED", "0".into()),
-        // without debug information, which the linker removes anyway, and with fewer garbage collections, compiling takes a third less
-        (
-            "GOFLAGS",
-            format!("-mod={mode} -buildvcs=false -gcflags=all=-dwarf=false"),
-        ),
-        ("GOGC", "400".into()),
-        ("GOMEMLIMIT", "2GiB".into()),
-        ("GOWORK", "off".into()),
-        ("GO111MODULE", "on".into()),
-        // a newer module may need a newer Go even to be downloaded; `local`, the default in Go's container images, refuses that
-        ("GOTOOLCHAIN", "auto".into()),
-    ];
-    task
+async fn run_go_mod_download(
+    query: &str,
+    dir: &Path,
+    stop: &Stop,
+) -> Result<DownloadedModule, ImageError> {
+    // for an unknown version, it reports the error on its standard output and fails
+    let script = r#"go mod download -json "$1" || true"#;
+    let argv = ["sh", "-c", script, "sh", query];
+    let command = go_command(format!("download {query}"), dir, GoModAccess::Update, &argv);
+    let output = command.run(stop).await?;
+
+    serde_json::from_str(&output).map_err(|source| ImageError::InvalidGoOutput {
+        query: query.to_owned(),
+        output,
+        source,
+    })
 }
 
-fn read(path: &Path) -> Result<String, ImageError> {
-    std::fs::read_to_string(path).on("read", path)
-}
+/// Empty if Go cannot list them.
+async fn list_newest_versions(module: &str, dir: &Path, stop: &Stop) -> Vec<String> {
+    let action = format!("list the versions of {module}");
+    let argv = ["go", "list", "-m", "-versions", module];
+    let command = go_command(action, dir, GoModAccess::Update, &argv);
+    let output = command.run(stop).await.unwrap_or_default();
 
-/// A component that is built from Go modules.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Component {
-    /// `kubeadm`, `kubelet`, `kubectl` and the control plane's programs.
-    Kubernetes,
-    /// `etcd`, `etcdctl`, `etcdutl`.
-    Etcd,
-    /// `coredns`.
-    CoreDns,
-    /// `crictl`.
-    Crictl,
-    /// `containerd`, its shim for runc, and `ctr`.
-    Containerd,
-}
-
-impl Component {
-    /// Its name in paths and messages.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Kubernetes => "kubernetes",
-            Self::Etcd => "etcd",
-            Self::CoreDns => "coredns",
-            Self::Crictl => "crictl",
-            Self::Containerd => "containerd",
-        }
-    }
-
-    /// The required modules, all with the same version; the first one determines whether the version is available.
-    pub(crate) fn modules(self) -> &'static [&'static str] {
-        match self {
-            Self::Kubernetes => &["k8s.io/kubernetes"],
-            Self::Etcd => &[
-                "go.etcd.io/etcd/server/v3",
-                "go.etcd.io/etcd/etcdctl/v3",
-                "go.etcd.io/etcd/etcdutl/v3",
-            ],
-            Self::CoreDns => &["github.com/coredns/coredns"],
-            Self::Crictl => &["sigs.k8s.io/cri-tools"],
-            Self::Containerd => &["github.com/containerd/containerd/v2"],
-        }
-    }
-
-    /// The package of each binary.
-    pub(crate) fn packages(self) -> &'static [&'static str] {
-        match self {
-            Self::Kubernetes => &[
-                "k8s.io/kubernetes/cmd/kube-apiserver",
-                "k8s.io/kubernetes/cmd/kube-controller-manager",
-                "k8s.io/kubernetes/cmd/kube-proxy",
-                "k8s.io/kubernetes/cmd/kube-scheduler",
-                "k8s.io/kubernetes/cmd/kubeadm",
-                "k8s.io/kubernetes/cmd/kubectl",
-                "k8s.io/kubernetes/cmd/kubelet",
-            ],
-            Self::Etcd => &[
-                "go.etcd.io/etcd/etcdctl/v3",
-                "go.etcd.io/etcd/etcdutl/v3",
-                "go.etcd.io/etcd/server/v3",
-            ],
-            Self::CoreDns => self.modules(),
-            Self::Crictl => &["sigs.k8s.io/cri-tools/cmd/crictl"],
-            Self::Containerd => &[
-                "github.com/containerd/containerd/v2/cmd/containerd",
-                "github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2",
-                "github.com/containerd/containerd/v2/cmd/ctr",
-            ],
-        }
-    }
-
-    /// The names of its binaries, in the order of [`Self::packages`].
-    pub(crate) fn binaries(self) -> impl Iterator<Item = &'static str> {
-        self.packages().iter().map(|package| {
-            match package.trim_end_matches("/v3").rsplit('/').next() {
-                Some("server") => "etcd",
-                name => name.unwrap_or_default(),
-            }
-        })
-    }
-
-    /// The linker's flags: no symbols, and the version information that kubeadm and the API check.
-    ///
-    /// `date` is the date of the module's version, so that builds are reproducible.
-    pub(crate) fn linker_flags(self, version: &Version, date: &str) -> String {
-        let mut flags = "-s -w".to_owned();
-        match self {
-            Self::Kubernetes => {
-                for package in [
-                    "k8s.io/component-base/version",
-                    "k8s.io/client-go/pkg/version",
-                ] {
-                    for (name, value) in [
-                        ("gitVersion", version.tagged().as_str()),
-                        ("gitMajor", &version.minor_version().major.to_string()),
-                        ("gitMinor", &version.minor_version().minor.to_string()),
-                        ("gitTreeState", "clean"),
-                        // a module archive does not contain its commit
-                        ("gitCommit", "unknown"),
-                        ("buildDate", date),
-                    ] {
-                        let _ = write!(flags, " -X {package}.{name}={value}");
-                    }
-                }
-            }
-            Self::Crictl => {
-                let _ = write!(
-                    flags,
-                    " -X sigs.k8s.io/cri-tools/pkg/version.Version={}",
-                    version.tagged()
-                );
-            }
-            Self::Containerd => {
-                let _ = write!(
-                    flags,
-                    " -X github.com/containerd/containerd/v2/version.Version={}",
-                    version.tagged()
-                );
-            }
-            Self::Etcd | Self::CoreDns => {}
-        }
-        flags
-    }
-}
-
-/// The parts of the built module's `go.mod` that are needed.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Upstream {
-    go: String,
-    godebug: Vec<String>,
-    staging: Vec<String>,
-}
-
-impl Upstream {
-    /// Parses `go.mod`. Kubernetes' staging modules are those replaced by local folders; they differ between minor versions.
-    fn read(go_mod: &str) -> Self {
-        let mut this = Self::default();
-        let mut in_godebug = false;
-        for line in go_mod.lines().map(str::trim) {
-            match line.split_whitespace().collect::<Vec<_>>()[..] {
-                ["go", version] => version.clone_into(&mut this.go),
-                ["godebug", "("] => in_godebug = true,
-                [")"] => in_godebug = false,
-                ["godebug", setting] => this.godebug.push(setting.to_owned()),
-                [setting] if in_godebug => this.godebug.push(setting.to_owned()),
-                [module, "=>", to] | ["replace", module, "=>", to]
-                    if to.starts_with("./staging/src/") =>
-                {
-                    this.staging.push(module.to_owned());
-                }
-                _ => {}
-            }
-        }
-        this
-    }
-}
-
-/// The text of `go.mod`, before `go mod tidy` adds the indirect requirements.
-fn module_text(component: Component, version: &Version, upstream: &Upstream) -> String {
-    let lines = |lines: &mut dyn Iterator<Item = String>| {
-        lines.fold(String::new(), |text, line| text + "\t" + &line + "\n")
-    };
-    // in the format of `go mod tidy`
-    let tools = match component.packages() {
-        [package] => format!("tool {package}"),
-        packages => format!(
-            "tool (\n{})",
-            lines(&mut packages.iter().map(|package| (*package).to_owned()))
-        ),
-    };
-    let require = lines(
-        &mut component
-            .modules()
-            .iter()
-            .map(|module| format!("{module} {}", version.tagged())),
-    );
-    let replace = lines(
-        &mut upstream
-            .staging
-            .iter()
-            .map(|module| format!("{module} => {module} {}", version.staging())),
-    );
-    let replace = if replace.is_empty() {
-        String::new()
-    } else {
-        format!("\nreplace (\n{replace})")
-    };
-    let godebug = upstream
-        .godebug
-        .iter()
-        .fold(String::new(), |text, setting| {
-            text + "\ngodebug " + setting + "\n"
-        });
-    let text = GO_MOD
-        .replace(
-            "@WHAT@",
-            &format!(
-                "What joinder builds of {} {}",
-                component.name(),
-                version.tagged()
-            ),
-        )
-        .replace("@NAME@", component.name())
-        .replace("@GO@", &upstream.go)
-        .replace("@GODEBUG@", &godebug)
-        .replace("@TOOLS@", &tools)
-        .replace("@REQUIRE@", &require)
-        .replace("@REPLACE@", &replace);
-    text.trim_end().to_owned() + "\n"
+    // the first word is the module
+    let mut versions: Vec<String> = output
+        .split_whitespace()
+        .skip(1)
+        .map(str::to_owned)
+        .collect();
+    versions.split_off(versions.len().saturating_sub(MAX_LISTED_VERSIONS))
 }
 
 #[cfg(test)]
@@ -462,150 +313,17 @@ mod tests {
 
     #[test]
     fn a_release_gets_the_go_that_it_was_made_with() {
-        for (named, ours, other) in [
+        for (required, installed, expected) in [
             ("1.24.6", "go1.26.8", true),
             ("1.26.5", "go1.26.8", false),
             ("1.26.5", "go1.27-rc1", true),
             ("", "go1.26.8", false),
         ] {
-            assert_eq!(other_minor(named, ours), other, "{named} {ours}");
-        }
-    }
-
-    fn version(text: &str) -> Version {
-        Version::parse("version", text, "v1.36.3").expect(text)
-    }
-
-    const OF_1_37: &str = "module k8s.io/kubernetes\n\ngo 1.26.0\n\ngodebug default=go1.26\n\nrequire (\n\tk8s.io/api v0.0.0\n)\n\nreplace (\n\tk8s.io/api => ./staging/src/k8s.io/api\n\tk8s.io/newcomer => ./staging/src/k8s.io/newcomer\n\texample.com/other => ../other\n)\n";
-
-    #[test]
-    fn staging_modules_come_from_kubernetes_own_file() {
-        let text = module_text(
-            Component::Kubernetes,
-            &version("v1.37.2"),
-            &Upstream::read(OF_1_37),
-        );
-        insta::assert_snapshot!(text, @r"
-        // What joinder builds of kubernetes v1.37.2. Made by joinder: do not edit.
-        module joinder/images/kubernetes
-
-        go 1.26.0
-
-        godebug default=go1.26
-
-        tool (
-        	k8s.io/kubernetes/cmd/kube-apiserver
-        	k8s.io/kubernetes/cmd/kube-controller-manager
-        	k8s.io/kubernetes/cmd/kube-proxy
-        	k8s.io/kubernetes/cmd/kube-scheduler
-        	k8s.io/kubernetes/cmd/kubeadm
-        	k8s.io/kubernetes/cmd/kubectl
-        	k8s.io/kubernetes/cmd/kubelet
-        )
-
-        require (
-        	k8s.io/kubernetes v1.37.2
-        )
-
-        replace (
-        	k8s.io/api => k8s.io/api v0.37.2
-        	k8s.io/newcomer => k8s.io/newcomer v0.37.2
-        )
-        ");
-    }
-
-    #[test]
-    fn etcd_needs_three_modules_and_no_replacements() {
-        let text = module_text(
-            Component::Etcd,
-            &version("3.7.3"),
-            &Upstream::read("module x\ngo 1.26.0\ntoolchain go1.26.10\n"),
-        );
-        assert!(text.contains("require (\n\tgo.etcd.io/etcd/server/v3 v3.7.3\n\tgo.etcd.io/etcd/etcdctl/v3 v3.7.3\n"), "{text}");
-        assert!(
-            !text.contains("replace") && !text.contains('@') && !text.contains("toolchain"),
-            "{text}"
-        );
-    }
-
-    #[test]
-    fn the_pinned_modules_are_of_the_versions_in_their_folders() {
-        for (component, at) in [
-            (
-                Component::Kubernetes,
-                crate::image::default_versions::KUBERNETES,
-            ),
-            (Component::Etcd, crate::image::default_versions::ETCD),
-            (Component::CoreDns, crate::image::default_versions::COREDNS),
-            (Component::Crictl, crate::image::default_versions::CRICTL),
-            (
-                Component::Containerd,
-                crate::image::default_versions::CONTAINERD,
-            ),
-        ] {
-            let version = version(at);
-            let pinned = super::super::embedded::pinned(component.name(), &version.tagged())
-                .expect("unpacked");
-            let (go_mod, go_sum) = pinned.expect("the default is pinned");
-            for module in component.modules() {
-                assert!(
-                    go_mod.contains(&format!("{module} {}", version.tagged())),
-                    "{module} in {go_mod}"
-                );
-                assert!(
-                    go_sum.contains(&format!("{module} {} h1:", version.tagged())),
-                    "{module}"
-                );
-            }
-            for package in component.packages() {
-                assert!(go_mod.contains(package), "{package}");
-            }
-        }
-    }
-
-    #[test]
-    fn the_pinned_modules_are_what_is_generated_plus_indirect_requirements() {
-        for (component, at) in [
-            (Component::Kubernetes, "v1.36.3"),
-            (Component::Etcd, "v3.6.16"),
-            (Component::CoreDns, "v1.14.2"),
-            (Component::Crictl, "v1.37.0"),
-            (Component::Containerd, "v2.3.7"),
-        ] {
-            let (pinned, _) = super::super::embedded::pinned(component.name(), at)
-                .expect("unpacked")
-                .expect("pinned");
-            // in a pinned file, the staging modules have their released versions
-            let released = format!(" {}\n", version(at).staging());
-            let staging = pinned
-                .lines()
-                .filter(|l| l.contains(" => "))
-                .filter_map(|l| l.split_whitespace().next())
-                .map(ToOwned::to_owned);
-            let upstream = Upstream {
-                staging: staging.collect(),
-                ..Upstream::read(&pinned)
-            };
-            let generated = module_text(component, &version(at), &upstream);
-            let (head, rest) = generated
-                .split_once("require (")
-                .expect("it requires something");
-            assert!(pinned.starts_with(head), "{head}");
-            let replace = rest.find("replace (").map_or("", |at| &rest[at..]);
-            assert!(pinned.ends_with(replace), "{replace}");
-            assert_eq!(replace.matches(&released).count(), upstream.staging.len());
-        }
-    }
-
-    #[test]
-    fn stamps_say_the_version_and_the_minor() {
-        let flags = Component::Kubernetes.linker_flags(&version("v1.36.3"), "2026-07-22T18:07:38Z");
-        for part in [
-            "component-base/version.gitVersion=v1.36.3",
-            "client-go/pkg/version.gitMinor=36",
-            "buildDate=2026-07-22T18:07:38Z",
-        ] {
-            assert!(flags.contains(part), "{flags}");
+            assert_eq!(
+                requires_other_minor(required, installed),
+                expected,
+                "{required} {installed}"
+            );
         }
     }
 }

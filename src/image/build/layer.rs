@@ -1,226 +1,268 @@
-//! Image layers, which are reproducible tar files with their digests, and archives of images in the format of `docker save`, which Docker,
-//! Podman and containerd can load.
+//! Image layers: reproducible tar files with their digests.
 
 use std::collections::{BTreeSet, HashMap};
-use std::fs::File;
+use std::ffi::OsString;
+use std::fs::{self, File, Metadata};
 use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tar::{Builder, EntryType, Header, HeaderMode};
 
-use super::host;
-use crate::engine::archive::header;
-use crate::engine::label::Labels;
+use crate::engine::archive::{append_bytes, append_dir, append_symlink, fixed_header};
+use crate::image::error::{ImageError, PathContext};
+use crate::image::host::files::run_blocking;
 
-/// The permission bits of a mode, without the file type.
-const PERMISSIONS: u32 = 0o7777;
-/// The search path of programs in our images.
-const PATH: &str = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+/// For reading and writing layers and archives of them.
+pub(super) const IO_BUFFER_BYTES: usize = 1 << 20;
+/// The bits of a mode without the file type.
+pub(super) const PERMISSION_BITS: u32 = 0o7777;
 
 /// A finished layer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Layer {
-    /// The file it is in.
-    pub(crate) file: PathBuf,
+pub(super) struct Layer {
+    pub(super) file: PathBuf,
     /// SHA-256 of the uncompressed tar, in hexadecimal.
-    pub(crate) diff: String,
+    pub(super) diff_id: String,
 }
 
 /// The format of a layer on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Packing {
-    /// An uncompressed tar.
+pub(super) enum Packing {
     Plain,
-    /// Compressed with gzip, for blobs that stay compressed in a node's store.
+    /// For blobs that stay compressed in a node's store.
     Gzip,
 }
 
-/// Writes a layer.
-pub(crate) struct LayerWriter {
-    tar: Builder<Sink>,
+/// Writes an uncompressed layer in a separate thread. `action` is for errors.
+pub(super) async fn write_layer(
+    action: &'static str,
     path: PathBuf,
-    dirs: BTreeSet<String>,
+    fill: impl FnOnce(&mut LayerWriter) -> io::Result<()> + Send + 'static,
+) -> Result<Layer, ImageError> {
+    run_blocking(move || {
+        let mut layer = LayerWriter::create(&path, Packing::Plain).path_context(action, &path)?;
+        fill(&mut layer).path_context(action, &path)?;
+        layer.finish().path_context(action, &path)
+    })
+    .await
+}
+
+/// Paths in a layer have no leading slash.
+pub(super) struct LayerWriter {
+    builder: Builder<HashingWriter>,
+    path: PathBuf,
+    added_dirs: BTreeSet<String>,
 }
 
 impl LayerWriter {
-    /// Starts a layer in a new file.
-    pub(crate) fn create(path: &Path, packing: Packing) -> io::Result<Self> {
-        let file = BufWriter::with_capacity(1 << 20, File::create(path)?);
-        let out = match packing {
-            Packing::Plain => Out::Plain(file),
-            Packing::Gzip => Out::Gzip(Box::new(GzEncoder::new(file, Compression::fast()))),
+    pub(super) fn create(path: &Path, packing: Packing) -> io::Result<Self> {
+        let file = BufWriter::with_capacity(IO_BUFFER_BYTES, File::create(path)?);
+        let output = match packing {
+            Packing::Plain => Output::Plain(file),
+            Packing::Gzip => Output::Gzip(Box::new(GzEncoder::new(file, Compression::fast()))),
         };
-        let mut tar = Builder::new(Sink {
-            hash: Sha256::new(),
-            out,
+
+        let mut builder = Builder::new(HashingWriter {
+            hasher: Sha256::new(),
+            output,
         });
-        tar.mode(HeaderMode::Deterministic);
+        builder.mode(HeaderMode::Deterministic);
         Ok(Self {
-            tar,
+            builder,
             path: path.to_owned(),
-            dirs: BTreeSet::new(),
+            added_dirs: BTreeSet::new(),
         })
     }
 
-    /// Adds a folder and its missing parents. Do not use it for folders that have another mode in a lower layer.
-    pub(crate) fn dir(&mut self, path: &str) -> io::Result<()> {
+    /// Do not use it if a parent has another mode in a lower layer.
+    pub(super) fn add_dir_with_parents(&mut self, path: &str) -> io::Result<()> {
         for (end, _) in path.match_indices('/') {
-            self.only_dir(&path[..end])?;
+            self.add_dir(&path[..end])?;
         }
-        self.only_dir(path)
+        self.add_dir(path)
     }
 
-    /// Adds a folder without its parents.
-    pub(crate) fn only_dir(&mut self, path: &str) -> io::Result<()> {
-        if self.dirs.insert(path.to_owned()) {
-            self.tar.append_data(
-                &mut header(EntryType::Directory, 0o755, 0),
-                format!("{path}/"),
-                io::empty(),
-            )?;
+    /// Does nothing if the layer has the folder.
+    pub(super) fn add_dir(&mut self, path: &str) -> io::Result<()> {
+        if self.added_dirs.insert(path.to_owned()) {
+            append_dir(&mut self.builder, path)?;
         }
         Ok(())
     }
 
-    /// Adds a file with these contents.
-    pub(crate) fn bytes(&mut self, path: &str, mode: u32, bytes: &[u8]) -> io::Result<()> {
-        self.tar.append_data(
-            &mut header(EntryType::Regular, mode, bytes.len() as u64),
-            path,
-            bytes,
-        )
+    pub(super) fn add_file(&mut self, path: &str, mode: u32, bytes: &[u8]) -> io::Result<()> {
+        append_bytes(&mut self.builder, path, mode, bytes)
     }
 
-    /// Adds a copy of a local file.
-    pub(crate) fn copy(&mut self, path: &str, mode: u32, from: &Path) -> io::Result<()> {
-        let file = File::open(from)?;
+    /// Adds an executable copy of a local file.
+    pub(super) fn add_program(&mut self, path: &str, source: &Path) -> io::Result<()> {
+        let file = File::open(source)?;
         let size = file.metadata()?.len();
-        self.tar.append_data(
-            &mut header(EntryType::Regular, mode, size),
-            path,
-            file.take(size),
-        )
+        let mut header = fixed_header(EntryType::Regular, 0o755, size);
+        self.builder.append_data(&mut header, path, file.take(size))
     }
 
-    /// Adds a symbolic link.
-    pub(crate) fn link(&mut self, path: &str, to: &str) -> io::Result<()> {
-        self.tar
-            .append_link(&mut header(EntryType::Symlink, 0o777, 0), path, to)
+    pub(super) fn add_symlink(&mut self, path: &str, target: &str) -> io::Result<()> {
+        append_symlink(&mut self.builder, path, target)
     }
 
     /// Adds an entry of another archive under a new path.
-    pub(crate) fn entry(
+    pub(super) fn add_entry(
         &mut self,
         path: &Path,
         entry: &mut tar::Entry<'_, impl Read>,
     ) -> io::Result<()> {
         let mut header = entry.header().clone();
         match entry.link_name()? {
-            Some(to) if header.entry_type().is_symlink() => {
-                self.tar.append_link(&mut header, path, to)
+            Some(target) if header.entry_type().is_symlink() => {
+                self.builder.append_link(&mut header, path, target)
             }
-            _ => self.tar.append_data(&mut header, path, entry),
+            _ => self.builder.append_data(&mut header, path, entry),
         }
     }
 
-    /// Adds everything below a folder with owners, modes, times and hard links, sorted by name. The contents of folders in `hollow`
-    /// are left out, and so are devices and sockets.
-    pub(crate) fn tree(&mut self, root: &Path, hollow: &[&str]) -> io::Result<()> {
-        let mut links = HashMap::new();
-        self.below(root, Path::new(""), hollow, &mut links)
+    /// Adds everything below a folder with owners, modes, times and hard links, sorted by name. The contents of `emptied_dirs` are left
+    /// out, and so are devices and sockets.
+    pub(super) fn add_tree(&mut self, root: &Path, emptied_dirs: &[&str]) -> io::Result<()> {
+        let mut walk = TreeWalk {
+            layer: self,
+            root,
+            emptied_dirs,
+            first_paths: HashMap::new(),
+        };
+        walk.add_children(Path::new(""))
     }
 
-    fn below(
-        &mut self,
-        root: &Path,
-        at: &Path,
-        hollow: &[&str],
-        links: &mut HashMap<(u64, u64), PathBuf>,
-    ) -> io::Result<()> {
-        let mut names: Vec<_> = std::fs::read_dir(root.join(at))?
-            .map(|e| Ok(e?.file_name()))
-            .collect::<io::Result<_>>()?;
-        names.sort();
-        for name in names {
-            let path = at.join(&name);
-            let full = root.join(&path);
-            let meta = full.symlink_metadata()?;
-            let mut header = Header::new_gnu();
-            header.set_metadata_in_mode(&meta, HeaderMode::Complete);
-            header.set_mode(meta.mode() & PERMISSIONS);
-            // owners by number only: the image has other users than this machine
-            header.set_username("")?;
-            header.set_groupname("")?;
-            if meta.is_dir() {
-                self.dirs.insert(path.to_string_lossy().into_owned());
-                self.tar
-                    .append_data(&mut header, path.join(""), io::empty())?;
-                if !hollow.iter().any(|h| Path::new(h) == path) {
-                    self.below(root, &path, hollow, links)?;
-                }
-            } else if meta.is_symlink() {
-                header.set_size(0);
-                self.tar
-                    .append_link(&mut header, &path, std::fs::read_link(&full)?)?;
-            } else if meta.is_file() {
-                let id = (meta.dev(), meta.ino());
-                if let Some(first) = links.get(&id).filter(|_| meta.nlink() > 1) {
-                    header.set_entry_type(EntryType::Link);
-                    header.set_size(0);
-                    self.tar.append_link(&mut header, path, first)?;
-                } else {
-                    self.tar
-                        .append_data(&mut header, &path, File::open(full)?.take(meta.len()))?;
-                    links.insert(id, path);
-                }
+    pub(super) fn finish(self) -> io::Result<Layer> {
+        let writer = self.builder.into_inner()?;
+        writer.output.finish()?;
+        Ok(Layer {
+            file: self.path,
+            diff_id: format!("{:x}", writer.hasher.finalize()),
+        })
+    }
+}
+
+/// Adds a local folder to a layer. Paths are relative to `root`.
+struct TreeWalk<'a> {
+    layer: &'a mut LayerWriter,
+    root: &'a Path,
+    emptied_dirs: &'a [&'a str],
+    /// Where each file was added. Its further names become hard links to that path.
+    first_paths: HashMap<FileId, PathBuf>,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+struct FileId {
+    device: u64,
+    inode: u64,
+}
+
+impl TreeWalk<'_> {
+    fn add_children(&mut self, dir: &Path) -> io::Result<()> {
+        for name in sorted_names(&self.root.join(dir))? {
+            let path = dir.join(name);
+            let metadata = self.root.join(&path).symlink_metadata()?;
+
+            if metadata.is_dir() {
+                self.add_dir(&path, &metadata)?;
+            } else if metadata.is_symlink() {
+                self.add_symlink(&path, &metadata)?;
+            } else if metadata.is_file() {
+                self.add_file(path, &metadata)?;
             }
         }
         Ok(())
     }
 
-    /// Finishes the layer.
-    pub(crate) fn finish(self) -> io::Result<Layer> {
-        let sink = self.tar.into_inner()?;
-        sink.out.finish()?;
-        Ok(Layer {
-            file: self.path,
-            diff: format!("{:x}", sink.hash.finalize()),
-        })
-    }
-}
+    fn add_dir(&mut self, path: &Path, metadata: &Metadata) -> io::Result<()> {
+        let mut header = header_from_metadata(metadata)?;
+        let with_trailing_slash = path.join("");
+        self.layer
+            .added_dirs
+            .insert(path.to_string_lossy().into_owned());
+        self.layer
+            .builder
+            .append_data(&mut header, with_trailing_slash, io::empty())?;
 
-struct Sink {
-    hash: Sha256,
-    out: Out,
-}
-
-enum Out {
-    Plain(BufWriter<File>),
-    Gzip(Box<GzEncoder<BufWriter<File>>>),
-}
-
-impl Out {
-    fn finish(self) -> io::Result<()> {
-        match self {
-            Self::Plain(mut file) => file.flush(),
-            Self::Gzip(gzip) => gzip.finish()?.flush(),
+        let is_emptied = self.emptied_dirs.iter().any(|dir| Path::new(dir) == path);
+        if !is_emptied {
+            self.add_children(path)?;
         }
+        Ok(())
+    }
+
+    fn add_symlink(&mut self, path: &Path, metadata: &Metadata) -> io::Result<()> {
+        let mut header = header_from_metadata(metadata)?;
+        header.set_size(0);
+        let target = fs::read_link(self.root.join(path))?;
+        self.layer.builder.append_link(&mut header, path, target)
+    }
+
+    fn add_file(&mut self, path: PathBuf, metadata: &Metadata) -> io::Result<()> {
+        let mut header = header_from_metadata(metadata)?;
+        let id = FileId {
+            device: metadata.dev(),
+            inode: metadata.ino(),
+        };
+
+        if metadata.nlink() > 1
+            && let Some(first_path) = self.first_paths.get(&id)
+        {
+            header.set_entry_type(EntryType::Link);
+            header.set_size(0);
+            return self
+                .layer
+                .builder
+                .append_link(&mut header, path, first_path);
+        }
+
+        let contents = File::open(self.root.join(&path))?.take(metadata.len());
+        self.layer
+            .builder
+            .append_data(&mut header, &path, contents)?;
+        self.first_paths.insert(id, path);
+        Ok(())
     }
 }
 
-impl Write for Sink {
+fn sorted_names(dir: &Path) -> io::Result<Vec<OsString>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(dir)? {
+        names.push(entry?.file_name());
+    }
+    names.sort();
+    Ok(names)
+}
+
+fn header_from_metadata(metadata: &Metadata) -> io::Result<Header> {
+    let mut header = Header::new_gnu();
+    header.set_metadata_in_mode(metadata, HeaderMode::Complete);
+    header.set_mode(metadata.mode() & PERMISSION_BITS);
+    // owners by number only: the image has other users than this machine
+    header.set_username("")?;
+    header.set_groupname("")?;
+    Ok(header)
+}
+
+/// Hashes the bytes before they are compressed.
+struct HashingWriter {
+    hasher: Sha256,
+    output: Output,
+}
+
+impl Write for HashingWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let n = match &mut self.out {
-            Out::Plain(file) => file.write(bytes)?,
-            Out::Gzip(gzip) => gzip.write(bytes)?,
+        let written = match &mut self.output {
+            Output::Plain(file) => file.write(bytes)?,
+            Output::Gzip(encoder) => encoder.write(bytes)?,
         };
-        self.hash.update(&bytes[..n]);
-        Ok(n)
+        self.hasher.update(&bytes[..written]);
+        Ok(written)
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -228,129 +270,67 @@ impl Write for Sink {
     }
 }
 
-/// The configuration of an image.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Config {
-    /// Creation time, RFC 3339.
-    pub(crate) created: String,
-    /// The entry point.
-    pub(crate) entrypoint: Vec<String>,
-    /// `NAME=value`, in addition to `PATH`.
-    pub(crate) env: Vec<String>,
-    /// Labels.
-    pub(crate) labels: Labels,
-    /// The signal that asks the first process to shut down.
-    pub(crate) stop_signal: Option<String>,
+enum Output {
+    Plain(BufWriter<File>),
+    Gzip(Box<GzEncoder<BufWriter<File>>>),
 }
 
-impl Config {
-    fn json(&self, layers: &[Layer]) -> Value {
-        let env: Vec<&str> = std::iter::once(PATH)
-            .chain(self.env.iter().map(String::as_str))
-            .collect();
-        json!({
-            "architecture": host::arch(),
-            "os": "linux",
-            "created": self.created,
-            "config": { "Env": env, "Labels": self.labels, "Entrypoint": self.entrypoint, "StopSignal": self.stop_signal },
-            "rootfs": { "type": "layers", "diff_ids": layers.iter().map(|l| format!("sha256:{}", l.diff)).collect::<Vec<_>>() },
-            "history": layers.iter().map(|_| json!({ "created": self.created, "created_by": "joinder" })).collect::<Vec<_>>(),
-        })
-    }
-}
-
-/// Writes an archive with one image; returns the image's id.
-pub(crate) fn write_archive(
-    path: &Path,
-    name: &str,
-    config: &Config,
-    layers: &[Layer],
-) -> io::Result<String> {
-    let mut tar = Builder::new(BufWriter::with_capacity(1 << 20, File::create(path)?));
-    let text = serde_json::to_vec(&config.json(layers))?;
-    let id = format!("{:x}", Sha256::digest(&text));
-    let mut paths = Vec::new();
-    for layer in layers {
-        let file = File::open(&layer.file)?;
-        let inside = format!("{}/layer.tar", layer.diff);
-        if !paths.contains(&inside) {
-            tar.append_data(
-                &mut header(EntryType::Regular, 0o644, file.metadata()?.len()),
-                &inside,
-                file,
-            )?;
+impl Output {
+    fn finish(self) -> io::Result<()> {
+        match self {
+            Self::Plain(mut file) => file.flush(),
+            Self::Gzip(encoder) => encoder.finish()?.flush(),
         }
-        paths.push(inside);
     }
-    let config_name = format!("{id}.json");
-    tar.append_data(
-        &mut header(EntryType::Regular, 0o644, text.len() as u64),
-        &config_name,
-        &text[..],
-    )?;
-    let manifest = serde_json::to_vec(
-        &json!([{ "Config": config_name, "RepoTags": [name], "Layers": paths }]),
-    )?;
-    tar.append_data(
-        &mut header(EntryType::Regular, 0o644, manifest.len() as u64),
-        "manifest.json",
-        &manifest[..],
-    )?;
-    tar.into_inner()?.flush()?;
-    Ok(format!("sha256:{id}"))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
+    use std::os::unix::fs::{PermissionsExt, symlink};
 
     use super::*;
+    use crate::image::checksum::Algorithm;
 
-    fn names(path: &Path) -> Vec<String> {
-        let mut archive = tar::Archive::new(File::open(path).expect("there"));
-        let entries = archive.entries().expect("a tar");
-        entries
-            .map(|e| {
-                let e = e.expect("an entry");
-                let link = e
-                    .link_name()
-                    .expect("readable")
-                    .map(|l| format!(" -> {}", l.display()))
-                    .unwrap_or_default();
-                format!(
-                    "{:?} {:o} {}{link}",
-                    e.header().entry_type(),
-                    e.header().mode().expect("a mode"),
-                    e.path().expect("a path").display()
-                )
-            })
-            .collect()
+    /// A line for each entry: type, mode, path, and the target of a link.
+    fn describe_entries(layer: &Layer) -> Vec<String> {
+        let mut archive = tar::Archive::new(File::open(&layer.file).unwrap());
+        let mut lines = Vec::new();
+        for entry in archive.entries().unwrap() {
+            let entry = entry.unwrap();
+            let kind = entry.header().entry_type();
+            let mode = entry.header().mode().unwrap();
+            let line = format!("{kind:?} {mode:o} {}", entry.path().unwrap().display());
+            lines.push(match entry.link_name().unwrap() {
+                Some(target) => format!("{line} -> {}", target.display()),
+                None => line,
+            });
+        }
+        lines
     }
 
     #[test]
-    fn a_tree_keeps_modes_links_and_order_and_leaves_out_what_it_should() {
-        use std::os::unix::fs::{PermissionsExt, symlink};
-        let dir = tempfile::tempdir().expect("a folder");
+    fn a_tree_keeps_modes_links_and_order_but_not_the_contents_of_emptied_folders() {
+        let dir = tempfile::tempdir().unwrap();
         let root = dir.path().join("root");
-        for d in ["etc", "proc/1", "usr/bin"] {
-            std::fs::create_dir_all(root.join(d)).expect("made");
+        for path in ["etc", "proc/1", "usr/bin"] {
+            fs::create_dir_all(root.join(path)).unwrap();
         }
         for (path, mode) in [
             ("usr/bin/b", 0o4755),
             ("etc/shadow", 0o640),
             ("proc/1/stat", 0o644),
         ] {
-            std::fs::write(root.join(path), path).expect("written");
-            std::fs::set_permissions(root.join(path), std::fs::Permissions::from_mode(mode))
-                .expect("set");
+            fs::write(root.join(path), path).unwrap();
+            fs::set_permissions(root.join(path), fs::Permissions::from_mode(mode)).unwrap();
         }
-        std::fs::hard_link(root.join("usr/bin/b"), root.join("usr/bin/c")).expect("linked");
-        symlink("usr/bin", root.join("bin")).expect("linked");
-        let mut layer =
-            LayerWriter::create(&dir.path().join("a.tar"), Packing::Plain).expect("created");
-        layer.tree(&root, &["proc"]).expect("added");
-        let layer = layer.finish().expect("finished");
-        let want = [
+        fs::hard_link(root.join("usr/bin/b"), root.join("usr/bin/c")).unwrap();
+        symlink("usr/bin", root.join("bin")).unwrap();
+
+        let mut writer = LayerWriter::create(&dir.path().join("a.tar"), Packing::Plain).unwrap();
+        writer.add_tree(&root, &["proc"]).unwrap();
+        let layer = writer.finish().unwrap();
+
+        let expected = [
             "Symlink 777 bin -> usr/bin",
             "Directory 755 etc/",
             "Regular 640 etc/shadow",
@@ -360,110 +340,51 @@ mod tests {
             "Regular 4755 usr/bin/b",
             "Link 4755 usr/bin/c -> usr/bin/b",
         ];
-        assert_eq!(names(&layer.file), want);
+        assert_eq!(describe_entries(&layer), expected);
         assert_eq!(
-            layer.diff,
-            crate::image::release::checksum::Kind::Sha256
-                .of(&layer.file)
-                .expect("read")
+            layer.diff_id,
+            Algorithm::Sha256.hash_file(&layer.file).unwrap()
         );
     }
 
+    fn write_example_layer(path: &Path, packing: Packing) -> Layer {
+        let mut writer = LayerWriter::create(path, packing).unwrap();
+        writer.add_dir_with_parents("kind/bin").unwrap();
+        writer.add_dir_with_parents("kind/images").unwrap();
+        writer
+            .add_file("kind/version", 0o644, b"v1.36.3\n")
+            .unwrap();
+        writer
+            .add_symlink("kind/bin/kubeadm", "/usr/bin/kubeadm")
+            .unwrap();
+        writer.finish().unwrap()
+    }
+
     #[test]
-    fn the_same_contents_give_the_same_bytes_packed_or_not() {
-        let dir = tempfile::tempdir().expect("a folder");
-        let make = |name: &str, packing| {
-            let mut layer = LayerWriter::create(&dir.path().join(name), packing).expect("created");
-            layer.dir("kind/bin").expect("added");
-            layer.dir("kind/images").expect("added");
-            layer
-                .bytes("kind/version", 0o644, b"v1.36.3\n")
-                .expect("added");
-            layer
-                .link("kind/bin/kubeadm", "/usr/bin/kubeadm")
-                .expect("added");
-            layer.finish().expect("finished")
-        };
-        let (a, b, packed) = (
-            make("a", Packing::Plain),
-            make("b", Packing::Plain),
-            make("c", Packing::Gzip),
+    fn the_same_contents_give_the_same_digest_compressed_or_not() {
+        let dir = tempfile::tempdir().unwrap();
+
+        let first = write_example_layer(&dir.path().join("a"), Packing::Plain);
+        let second = write_example_layer(&dir.path().join("b"), Packing::Plain);
+        let compressed = write_example_layer(&dir.path().join("c"), Packing::Gzip);
+
+        assert_eq!(first.diff_id, second.diff_id);
+        assert_eq!(
+            fs::read(&first.file).unwrap(),
+            fs::read(&second.file).unwrap()
         );
         assert_eq!(
-            (&a.diff, std::fs::read(&a.file).expect("read")),
-            (&b.diff, std::fs::read(&b.file).expect("read"))
+            first.diff_id, compressed.diff_id,
+            "the digest is of the uncompressed tar"
         );
-        assert_eq!(a.diff, packed.diff, "the digest is of the uncompressed tar");
-        assert_eq!(
-            std::fs::read(&packed.file).expect("read")[..2],
-            [0x1f, 0x8b]
-        );
-        let want = [
+        assert_eq!(fs::read(&compressed.file).unwrap()[..2], [0x1f, 0x8b]);
+
+        let expected = [
             "Directory 755 kind/",
             "Directory 755 kind/bin/",
             "Directory 755 kind/images/",
             "Regular 644 kind/version",
         ];
-        assert_eq!(names(&a.file)[..4], want);
-    }
-
-    fn read(path: &Path) -> BTreeMap<String, Vec<u8>> {
-        let mut archive = tar::Archive::new(File::open(path).expect("there"));
-        let entries = archive.entries().expect("a tar");
-        entries
-            .map(|e| {
-                let mut e = e.expect("an entry");
-                let mut bytes = Vec::new();
-                e.read_to_end(&mut bytes).expect("read");
-                (e.path().expect("a path").display().to_string(), bytes)
-            })
-            .collect()
-    }
-
-    #[test]
-    fn an_archive_is_whole_and_its_digests_are_right() {
-        let dir = tempfile::tempdir().expect("a folder");
-        let layer = |name: &str| {
-            let mut layer =
-                LayerWriter::create(&dir.path().join(name), Packing::Plain).expect("created");
-            layer.bytes(name, 0o755, name.as_bytes()).expect("added");
-            layer.finish().expect("finished")
-        };
-        let layers = [layer("etcd"), layer("pause")];
-        let config = Config {
-            created: "2026-07-22T18:07:38Z".into(),
-            entrypoint: vec!["/pause".into(), "-P".into()],
-            env: Vec::new(),
-            labels: Labels::from([("a".into(), "b".into())]),
-            stop_signal: Some("SIGRTMIN+3".into()),
-        };
-        let (one, two) = (dir.path().join("one.tar"), dir.path().join("two.tar"));
-        let id = write_archive(&one, "example.com/pause:3", &config, &layers).expect("written");
-        write_archive(&two, "example.com/pause:3", &config, &layers).expect("written");
-        assert_eq!(
-            std::fs::read(&one).expect("read"),
-            std::fs::read(&two).expect("read")
-        );
-
-        let files = read(&one);
-        let manifest: Value = serde_json::from_slice(&files["manifest.json"]).expect("JSON");
-        assert_eq!(manifest[0]["RepoTags"], json!(["example.com/pause:3"]));
-        let config_file = &files[manifest[0]["Config"].as_str().expect("named")];
-        assert_eq!(id, format!("sha256:{:x}", Sha256::digest(config_file)));
-        let config: Value = serde_json::from_slice(config_file).expect("JSON");
-        for (i, diff) in config["rootfs"]["diff_ids"]
-            .as_array()
-            .expect("listed")
-            .iter()
-            .enumerate()
-        {
-            let bytes = &files[manifest[0]["Layers"][i].as_str().expect("named")];
-            assert_eq!(
-                diff.as_str().expect("text"),
-                format!("sha256:{:x}", Sha256::digest(bytes))
-            );
-        }
-        assert_eq!(config["config"]["StopSignal"], "SIGRTMIN+3");
-        assert_eq!(config["config"]["Entrypoint"], json!(["/pause", "-P"]));
+        assert_eq!(describe_entries(&first)[..4], expected);
     }
 }

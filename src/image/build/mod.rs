@@ -1,17 +1,33 @@
-//! Builds images: the plan, the programs, the layers, and the work in the engine.
+//! Builds images: from a plan, out of cached stages and layers that joinder writes; or from another image, with the engine's builder.
 
-pub(crate) mod cluster_api;
-pub(crate) mod containers;
-mod contents;
-pub(crate) mod derive;
+mod built_image;
+pub(super) mod cache;
+mod component;
+mod debian_etcd;
+pub(super) mod derive;
 mod embedded;
-pub(crate) mod etcd;
-pub(crate) mod from_plan;
-mod go_modules;
-pub(crate) mod host;
+mod etcd;
+pub(super) mod from_plan;
+mod go_mod_file;
+pub(super) mod go_modules;
+mod image_archive;
+mod image_store;
 mod layer;
-pub(crate) mod local_binaries;
+mod libraries;
 mod node;
-pub(crate) mod plan;
-pub(crate) mod rootfs;
-pub(crate) mod variant;
+mod node_contents;
+mod plan;
+mod pod_images;
+mod rootfs;
+mod stage;
+mod stage_builder;
+pub(super) mod variant;
+pub(super) mod variant_files;
+mod variant_request;
+
+pub use built_image::Built;
+pub use from_plan::{build, build_etcd};
+pub use plan::{EtcdPlan, ImagePlan};
+pub use stage::Source;
+pub use variant::build_variant;
+pub use variant_request::{CopiedPath, VariantRequest};

@@ -1,511 +1,348 @@
 //! The plan for a build: everything is resolved, but nothing is built yet.
 
 use std::fmt;
-use std::path::{Path, PathBuf};
-use std::str::FromStr;
 
-use sha2::{Digest, Sha256};
-
-use super::embedded::{CONTAINERD_CONFIG, GO_MOD, IMPORT, NODE_FILES, PAUSE, pinned};
-use super::go_modules::Component;
-use super::{contents, host, local_binaries, rootfs};
+use super::cache::cache_key;
+use super::component::Component;
+use super::debian_etcd::find_apt_candidate;
+use super::embedded::{CONTAINERD_CONFIG, NODE_FILES};
+use super::node_contents;
+use super::pod_images::KUBERNETES_COMPONENTS;
+use super::stage::{ETCD_RECIPE_VERSION, NodeStages, Source, Stage, VersionedStage};
 use crate::engine::label::{self, Labels};
+use crate::image::container::dockerfile::CONTAINERD_IMPORT_CONFIG;
 use crate::image::default_versions::{
-    CONTAINERD, COREDNS, COREDNS_FOR, CRICTL, DEBIAN, ETCD, KUBERNETES, NODE, NODE_NAME,
+    CONTAINERD, COREDNS, COREDNS_BY_KUBERNETES_MINOR, CRICTL, ETCD_IMAGE_KIND, ETCD_REPOSITORY,
+    NODE_IMAGE_KIND, NODE_REPOSITORY,
 };
 use crate::image::error::ImageError;
+use crate::image::host::{self, apt::find_debian_mirror};
+use crate::image::name::full_name;
 use crate::image::version::Version;
 
-/// The source of Kubernetes' or etcd's binaries.
+/// Go looks up users.
+pub(super) const ETCD_IMAGE_PASSWD: &str = "root:x:0:0:root:/root:/sbin/nologin\n";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Source {
-    /// A version from Go modules, with or without the leading `v`.
-    Go(String),
-    /// A folder with binaries of one version, built for this machine. For etcd also the path of the `etcd` binary in it.
-    Dir(PathBuf),
-}
-
-impl FromStr for Source {
-    type Err = std::convert::Infallible;
-
-    /// A path contains a slash or begins with `dir:` or `path:`; anything else is a version, optionally after `go:`.
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let text = text.trim();
-        Ok(
-            if let Some(path) = text
-                .strip_prefix("dir:")
-                .or_else(|| text.strip_prefix("path:"))
-            {
-                Self::Dir(path.into())
-            } else if let Some(version) = text.strip_prefix("go:") {
-                Self::Go(version.into())
-            } else if text.contains('/') || text == "." || text == ".." {
-                Self::Dir(text.into())
-            } else {
-                Self::Go(text.into())
-            },
-        )
-    }
-}
-
-/// A part of the build whose result is kept in the cache.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stage {
-    /// Its name, `rootfs`.
-    pub name: &'static str,
-    /// SHA-256 over all inputs. The versions of Go and debootstrap on this machine are not included.
-    pub key: String,
-    /// Its description.
-    pub what: String,
-    /// The folder that it is taken from, if it is not built.
-    pub taken: Option<PathBuf>,
-    /// How it is built.
-    pub(crate) recipe: Recipe,
-}
-
-/// How a stage is built.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Recipe {
-    /// By debootstrap, from this Debian mirror.
-    Rootfs(String),
-    /// From Go modules.
-    Modules(Component, Version),
-    /// Not at all: downloaded from the release server.
-    Release(Version),
-    /// From joinder's own source.
-    Pause,
-    /// From this machine's Debian packages of etcd.
-    Debian,
-}
-
-/// The plan for a node image.
-#[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: NodeImagePlan
 pub struct ImagePlan {
-    /// Version of Kubernetes.
-    pub kubernetes: Version,
-    /// Version of etcd.
-    pub etcd: Version,
-    /// Version of CoreDNS.
-    pub coredns: Version,
-    /// The node image's name with its tag.
-    pub tag: String,
-    /// `rootfs`, `kubernetes`, `etcd`, `coredns`, `crictl`, `containerd`, `pause`.
-    pub stages: [Stage; 7],
-    /// SHA-256 over everything in the node image; its label [`label::PLAN`].
-    pub digest: String,
-    /// The node image's labels.
-    pub labels: Labels,
-    /// The Debian mirror, if one was given or found.
-    pub mirror: Option<String>,
+    /// With its tag.
+    pub(super) name: String,
+    pub(super) kubernetes: Version,
+    pub(super) etcd: Version,
+    coredns: Version,
+    pub(super) stages: NodeStages<Stage>,
+    /// SHA-256 over everything in the image; its label [`label::PLAN`].
+    pub(super) digest: String,
+    pub(super) labels: Labels,
+    pub(super) debian_mirror: Option<String>,
 }
 
 impl ImagePlan {
-    /// Resolves the sources. Reads source folders and this machine's apt sources, but creates nothing. Default for `tag`: derived from the
-    /// versions; for `mirror`, the address of a Debian mirror: the one in this machine's apt sources.
+    /// Resolves the sources. Reads source folders and this machine's apt sources, but creates nothing. Default for `name`: derived from
+    /// the versions; for `debian_mirror`: the one in this machine's apt sources.
     ///
     /// # Errors
-    /// [`ImageError::Version`], also for an invalid tag; [`ImageError::Other`] with everything that is wrong with a folder.
+    /// [`ImageError::Version`], also for an invalid name; [`ImageError::InvalidBinaries`].
     pub fn new(
         kubernetes: &Source,
         etcd: &Source,
-        tag: Option<&str>,
-        mirror: Option<String>,
+        name: Option<&str>,
+        debian_mirror: Option<String>,
     ) -> Result<Self, ImageError> {
         let crictl = Version::parse("crictl version", CRICTL, CRICTL)?;
         let containerd = Version::parse("containerd version", CONTAINERD, CONTAINERD)?;
-        let (kubernetes, kubernetes_stage) = version_and_stage(Component::Kubernetes, kubernetes)?;
-        let (etcd, etcd_stage) = version_and_stage(Component::Etcd, etcd)?;
-        let coredns = coredns_for(&kubernetes)?;
-        let mirror = mirror.or_else(host::mirror);
-        let stages = [
-            rootfs_stage(mirror.clone().unwrap_or_default()),
-            kubernetes_stage,
-            etcd_stage,
-            go_stage(Component::CoreDns, &coredns)?,
-            go_stage(Component::Crictl, &crictl)?,
-            go_stage(Component::Containerd, &containerd)?,
-            pause_stage(),
-        ];
-        let usual = format!(
-            "{NODE_NAME}:v{}-etcd{}",
-            kubernetes.in_image_tag(),
-            etcd.in_image_tag()
-        );
-        let tag = tag.map_or(Ok(usual), full_name)?;
-        let digest = node_digest(&stages, &kubernetes, &etcd);
+        let kubernetes = VersionedStage::for_kubernetes(kubernetes)?;
+        let etcd = VersionedStage::for_etcd(etcd)?;
+        let coredns = coredns_version_for(&kubernetes.version)?;
+        let debian_mirror = debian_mirror.or_else(find_debian_mirror);
+
+        let stages = NodeStages {
+            rootfs: Stage::rootfs(debian_mirror.clone().unwrap_or_default()),
+            kubernetes: kubernetes.stage,
+            etcd: etcd.stage,
+            coredns: Stage::go_modules(Component::CoreDns, &coredns)?,
+            crictl: Stage::go_modules(Component::Crictl, &crictl)?,
+            containerd: Stage::go_modules(Component::Containerd, &containerd)?,
+            pause: Stage::pause(),
+        };
+
+        let name = match name {
+            Some(name) => full_name(name)?,
+            None => format!(
+                "{NODE_REPOSITORY}:v{}-etcd{}",
+                kubernetes.version.in_image_tag(),
+                etcd.version.in_image_tag()
+            ),
+        };
+        let digest = node_image_digest(&stages, &kubernetes.version, &etcd.version);
         let labels = label::of([
-            (label::IMAGE, NODE),
-            (label::KUBERNETES, &kubernetes.tagged()),
-            (label::ETCD, &etcd.to_string()),
+            (label::IMAGE, NODE_IMAGE_KIND),
+            (label::KUBERNETES, &kubernetes.version.tagged()),
+            (label::ETCD, &etcd.version.to_string()),
             (label::PLAN, &digest),
         ]);
+
         Ok(Self {
-            kubernetes,
-            etcd,
+            name,
+            kubernetes: kubernetes.version,
+            etcd: etcd.version,
             coredns,
-            tag,
             stages,
             digest,
             labels,
-            mirror,
+            debian_mirror,
         })
     }
 }
 
 /// The version of CoreDNS that this version of kubeadm uses, if known; otherwise the default.
-fn coredns_for(kubernetes: &Version) -> Result<Version, ImageError> {
+fn coredns_version_for(kubernetes: &Version) -> Result<Version, ImageError> {
     let minor = kubernetes.minor_version().to_string();
-    let known = COREDNS_FOR
+    let version = COREDNS_BY_KUBERNETES_MINOR
         .iter()
-        .find(|(of, _)| *of == minor)
+        .find(|(known_minor, _)| *known_minor == minor)
         .map_or(COREDNS, |(_, coredns)| coredns);
-    Version::parse("CoreDNS version", known, COREDNS)
+    Version::parse("CoreDNS version", version, COREDNS)
 }
 
-/// Finds the version of Kubernetes or etcd that `source` means, and the build stage that makes its programs.
-pub(crate) fn version_and_stage(
-    component: Component,
-    source: &Source,
-) -> Result<(Version, Stage), ImageError> {
-    let (what, like, wanted) = match component {
-        Component::Etcd => ("etcd version", ETCD, &local_binaries::ETCD),
-        _ => (
-            "Kubernetes version",
-            KUBERNETES,
-            &local_binaries::KUBERNETES,
-        ),
-    };
-    match source {
-        Source::Go(version) => {
-            let version = Version::parse(what, version, like)?;
-            let stage = go_stage(component, &version)?;
-            Ok((version, stage))
-        }
-        Source::Dir(path) => {
-            let folder = match path.parent() {
-                Some(folder) if component == Component::Etcd && path.is_file() => folder,
-                _ => path,
-            };
-            let found = local_binaries::look(
-                wanted,
-                if folder.as_os_str().is_empty() {
-                    Path::new(".")
-                } else {
-                    folder
-                },
-            )?;
-            let name = component.name();
-            let mut parts = vec!["dir", name];
-            parts.extend(
-                found
-                    .digests
-                    .iter()
-                    .flat_map(|(name, digest)| [name.as_str(), digest.as_str()]),
-            );
-            let what = format!(
-                "{name} {} from {}",
-                found.version.tagged(),
-                found.path.display()
-            );
-            let recipe = Recipe::Modules(component, found.version.clone());
-            Ok((
-                found.version,
-                Stage {
-                    name,
-                    key: key(&parts),
-                    what,
-                    taken: Some(found.path),
-                    recipe,
-                },
-            ))
-        }
+fn node_image_digest(stages: &NodeStages<Stage>, kubernetes: &Version, etcd: &Version) -> String {
+    let mut parts = vec![
+        NODE_IMAGE_KIND.to_owned(),
+        node_contents::digest_input(),
+        CONTAINERD_CONFIG.to_owned(),
+        CONTAINERD_IMPORT_CONFIG.to_owned(),
+        kubernetes.tagged(),
+        etcd.to_string(),
+    ];
+    for stage in stages.in_order() {
+        parts.extend([stage.name.to_owned(), stage.key.clone()]);
     }
-}
-
-fn rootfs_stage(mirror: String) -> Stage {
-    Stage {
-        name: "rootfs",
-        key: key(&["rootfs", &rootfs::inputs(), DEBIAN, host::arch()]),
-        what: format!(
-            "Debian {DEBIAN} by debootstrap with {} packages beyond the minimum",
-            rootfs::PACKAGES.len()
-        ),
-        taken: None,
-        recipe: Recipe::Rootfs(mirror),
+    for file in NODE_FILES {
+        parts.extend([
+            file.path.to_owned(),
+            file.mode.to_string(),
+            file.text.to_owned(),
+        ]);
     }
-}
-
-fn pause_stage() -> Stage {
-    let sources = PAUSE.iter().flat_map(|(name, text)| [*name, *text]);
-    Stage {
-        name: "pause",
-        key: key(&["pause", host::arch()]
-            .into_iter()
-            .chain(sources)
-            .collect::<Vec<_>>()),
-        what: "joinder's own program, which runs Debian's catatonit".into(),
-        taken: None,
-        recipe: Recipe::Pause,
-    }
-}
-
-fn go_stage(component: Component, version: &Version) -> Result<Stage, ImageError> {
-    let (name, at) = (component.name(), version.tagged());
-    // the date is determined by the version, so a placeholder is enough for the key
-    let flags = component.linker_flags(version, "DATE");
-    let packages: Vec<&str> = component
-        .packages()
-        .iter()
-        .copied()
-        .zip(component.binaries())
-        .flat_map(|(of, name)| [of, name])
-        .collect();
-    let (files, sums) = match pinned(name, &at)? {
-        Some((go_mod, go_sum)) => (key(&[&go_mod, &go_sum]), "sums pinned"),
-        // the release may require another version of Go than the machine's
-        None => (key(&[GO_MOD, ".go-version"]), "sums from the module proxy"),
-    };
-    let server = if component == Component::Kubernetes {
-        "the release server, else from "
-    } else {
-        ""
-    };
-    let what = format!(
-        "{} {at} from {server}Go modules, {sums}",
-        component.modules()[0]
-    );
-    let key = key(&[
-        "go",
-        name,
-        &at,
-        host::arch(),
-        &flags,
-        &packages.join(","),
-        &files,
-    ]);
-    Ok(Stage {
-        name,
-        key,
-        what,
-        taken: None,
-        recipe: Recipe::Modules(component, version.clone()),
-    })
-}
-
-fn node_digest(stages: &[Stage], kubernetes: &Version, etcd: &Version) -> String {
-    let mut parts = [
-        "node",
-        &contents::inputs(),
-        CONTAINERD_CONFIG,
-        IMPORT,
-        &kubernetes.tagged(),
-        &etcd.to_string(),
-    ]
-    .map(str::to_owned)
-    .to_vec();
-    parts.extend(
-        stages
-            .iter()
-            .flat_map(|stage| [stage.name.to_owned(), stage.key.clone()]),
-    );
-    parts.extend(
-        NODE_FILES.iter().flat_map(|(path, mode, text)| {
-            [(*path).to_owned(), mode.to_string(), (*text).to_owned()]
-        }),
-    );
-    key(&parts)
-}
-
-/// SHA-256 over parts, each preceded by its length, so that different lists never give the same input.
-pub(crate) fn key(parts: &[impl AsRef<str>]) -> String {
-    let mut hash = Sha256::new();
-    for part in parts.iter().map(AsRef::as_ref) {
-        hash.update((part.len() as u64).to_le_bytes());
-        hash.update(part);
-    }
-    format!("{:x}", hash.finalize())
-}
-
-/// The full name of an image, with `:latest` if it has no tag.
-pub(crate) fn full_name(name: &str) -> Result<String, ImageError> {
-    let (repository, tag) = match name.rsplit_once(':') {
-        Some((repository, tag)) if !tag.contains('/') => (repository, tag),
-        _ => (name, "latest"),
-    };
-    let letter = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
-    let part = |p: &str| {
-        p.starts_with(letter)
-            && p.ends_with(letter)
-            && p.chars().all(|c| letter(c) || "._-:".contains(c))
-    };
-    let good_tag = !tag.is_empty()
-        && tag.len() <= 128
-        && !tag.starts_with(['.', '-'])
-        && tag
-            .bytes()
-            .all(|b| b.is_ascii_alphanumeric() || b"._-".contains(&b));
-    if good_tag && repository.split('/').all(part) {
-        Ok(format!("{repository}:{tag}"))
-    } else {
-        Err(ImageError::Version {
-            what: "image name",
-            given: name.to_owned(),
-            why: "only lower-case letters, digits and . _ - / are allowed before the colon, and up to 128 letters, digits and . _ - after it",
-            like: "joinder/node:mine",
-        })
-    }
+    cache_key(&parts)
 }
 
 impl fmt::Display for ImagePlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "node image       {} ({})", self.tag, host::arch())?;
-        writeln!(f, "stages")?;
-        for stage in &self.stages {
-            writeln!(
-                f,
-                "  {:<14} {}  {}",
-                stage.name,
-                &stage.key[..12],
-                stage.what
-            )?;
-        }
+        writeln!(f, "node image       {} ({})", self.name, host::arch())?;
+        write_stages(f, &self.stages.in_order())?;
+
         writeln!(
             f,
             "component images, named as `kubeadm config images list` says"
         )?;
-        for name in [
-            "kube-apiserver",
-            "kube-controller-manager",
-            "kube-scheduler",
-            "kube-proxy",
-        ] {
-            writeln!(f, "  {name:<24} {}", self.kubernetes.tagged())?;
+        for component in KUBERNETES_COMPONENTS {
+            write_component(f, component, &self.kubernetes.tagged())?;
         }
-        writeln!(f, "  {:<24} {}-0", "etcd", self.etcd)?;
-        writeln!(
+        write_component(f, "etcd", &format!("{}-0", self.etcd))?;
+        write_component(
             f,
-            "  {:<24} {} under kubeadm's tag",
             "coredns",
-            self.coredns.tagged()
+            &format!("{} under kubeadm's tag", self.coredns.tagged()),
         )?;
-        writeln!(
+        write_component(
             f,
-            "  {:<24} joinder's, with Debian's catatonit, under kubeadm's tag",
-            "pause"
+            "pause",
+            "joinder's, with Debian's catatonit, under kubeadm's tag",
         )?;
-        writeln!(f, "labels")?;
-        for (name, value) in &self.labels {
-            writeln!(f, "  {name}={value}")?;
-        }
-        Ok(())
+
+        write_labels(f, &self.labels)
     }
+}
+
+/// The plan for an image of etcd without Kubernetes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: EtcdImagePlan
+pub struct EtcdPlan {
+    /// With its tag.
+    pub(super) name: String,
+    pub(super) stage: Stage,
+    /// SHA-256 over everything in the image; its label [`label::PLAN`].
+    pub(super) digest: String,
+    pub(super) labels: Labels,
+}
+
+impl EtcdPlan {
+    /// Resolves the source of etcd. Reads the source folder, if there is one, but creates nothing.
+    ///
+    /// # Errors
+    /// [`ImageError::Version`], also for an invalid name; [`ImageError::InvalidBinaries`].
+    pub fn new(source: &Source, name: Option<&str>) -> Result<Self, ImageError> {
+        let VersionedStage { version, stage } = VersionedStage::for_etcd(source)?;
+        let name = match name {
+            Some(name) => full_name(name)?,
+            None => format!("{ETCD_REPOSITORY}:v{}", version.in_image_tag()),
+        };
+        Ok(Self::from_stage(name, &version, stage))
+    }
+
+    /// Uses etcd from this machine's Debian packages, in the version that apt would install.
+    ///
+    /// # Errors
+    /// If apt has no such package, or the name is invalid.
+    // RENAME: from_debian
+    pub fn of_debian(name: Option<&str>) -> Result<Self, ImageError> {
+        let candidate = find_apt_candidate()?;
+        let version = &candidate.etcd_version;
+        let stage = Stage::debian_etcd(&candidate.package_version);
+        let name = match name {
+            Some(name) => full_name(name)?,
+            None => format!("{ETCD_REPOSITORY}:v{}-debian", version.in_image_tag()),
+        };
+        Ok(Self::from_stage(name, version, stage))
+    }
+
+    fn from_stage(name: String, version: &Version, stage: Stage) -> Self {
+        let version = version.to_string();
+        let digest = cache_key(&[
+            ETCD_IMAGE_KIND,
+            ETCD_RECIPE_VERSION,
+            ETCD_IMAGE_PASSWD,
+            &version,
+            &stage.key,
+        ]);
+        let labels = label::of([
+            (label::IMAGE, ETCD_IMAGE_KIND),
+            (label::ETCD, &version),
+            (label::PLAN, &digest),
+        ]);
+        Self {
+            name,
+            stage,
+            digest,
+            labels,
+        }
+    }
+}
+
+impl fmt::Display for EtcdPlan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "etcd image       {} ({})", self.name, host::arch())?;
+        write_stages(f, &[&self.stage])?;
+        write_labels(f, &self.labels)
+    }
+}
+
+fn write_stages(f: &mut fmt::Formatter<'_>, stages: &[&Stage]) -> fmt::Result {
+    writeln!(f, "stages")?;
+    for stage in stages {
+        writeln!(f, "  {stage}")?;
+    }
+    Ok(())
+}
+
+fn write_component(f: &mut fmt::Formatter<'_>, name: &str, description: &str) -> fmt::Result {
+    writeln!(f, "  {name:<24} {description}")
+}
+
+fn write_labels(f: &mut fmt::Formatter<'_>, labels: &Labels) -> fmt::Result {
+    writeln!(f, "labels")?;
+    for (key, value) in labels {
+        writeln!(f, "  {key}={value}")?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::image::default_versions::{ETCD, KUBERNETES};
 
-    fn plan(kubernetes: &str, etcd: &str) -> ImagePlan {
-        ImagePlan::new(
-            &Source::Go(kubernetes.into()),
-            &Source::Go(etcd.into()),
-            None,
-            None,
-        )
-        .expect("resolved")
+    fn node_plan(kubernetes: &str, etcd: &str) -> ImagePlan {
+        let kubernetes = Source::Go(kubernetes.into());
+        let etcd = Source::Go(etcd.into());
+        ImagePlan::new(&kubernetes, &etcd, None, None).unwrap()
+    }
+
+    fn default_plan_named(name: &str) -> Result<ImagePlan, ImageError> {
+        let kubernetes = Source::Go(KUBERNETES.into());
+        let etcd = Source::Go(ETCD.into());
+        ImagePlan::new(&kubernetes, &etcd, Some(name), None)
+    }
+
+    fn etcd_plan(version: &str) -> EtcdPlan {
+        EtcdPlan::new(&Source::Go(version.into()), None).unwrap()
+    }
+
+    fn changed_stages(old: &ImagePlan, new: &ImagePlan) -> Vec<&'static str> {
+        std::iter::zip(old.stages.in_order(), new.stages.in_order())
+            .filter(|(old, new)| old.key != new.key)
+            .map(|(old, _)| old.name)
+            .collect()
     }
 
     #[test]
     fn keys_change_exactly_where_the_input_does() {
-        let base = plan("v1.36.3", "3.6.16");
+        let base = node_plan("v1.36.3", "3.6.16");
+        let other_minor = node_plan("v1.37.2", "3.6.16");
+        let other_patch = node_plan("v1.36.1", "3.6.16");
+        let other_etcd = node_plan("v1.36.3", "3.7.3");
+
         assert_eq!(
             base,
-            plan("1.36.3", "v3.6.16"),
+            node_plan("1.36.3", "v3.6.16"),
             "the leading v makes no difference"
         );
-        let changed = |other: &ImagePlan| -> Vec<&str> {
-            base.stages
-                .iter()
-                .zip(&other.stages)
-                .filter(|(a, b)| a.key != b.key)
-                .map(|(a, _)| a.name)
-                .collect()
-        };
-        let (kubernetes, etcd) = (plan("v1.37.2", "3.6.16"), plan("v1.36.3", "3.7.3"));
         assert_eq!(
-            changed(&kubernetes),
+            changed_stages(&base, &other_minor),
             ["kubernetes", "coredns"],
             "kubeadm 1.37 uses another CoreDNS"
         );
-        assert_eq!(changed(&plan("v1.36.1", "3.6.16")), ["kubernetes"]);
-        assert_eq!(changed(&etcd), ["etcd"]);
-        assert!(
-            base.digest != kubernetes.digest
-                && base.digest != etcd.digest
-                && kubernetes.digest != etcd.digest
-        );
+        assert_eq!(changed_stages(&base, &other_patch), ["kubernetes"]);
+        assert_eq!(changed_stages(&base, &other_etcd), ["etcd"]);
+
+        assert_ne!(base.digest, other_minor.digest);
+        assert_ne!(base.digest, other_etcd.digest);
+        assert_ne!(other_minor.digest, other_etcd.digest);
     }
 
     #[test]
-    fn the_tag_and_the_labels_say_what_is_inside() {
-        let plan = plan("v1.36.3", "3.6.16");
-        assert_eq!(plan.tag, "joinder/node:v1.36.3-etcd3.6.16");
+    fn the_name_and_the_labels_say_what_is_inside() {
+        let plan = node_plan("v1.36.3", "3.6.16");
+        assert_eq!(plan.name, "joinder/node:v1.36.3-etcd3.6.16");
         assert_eq!(plan.labels[label::KUBERNETES], "v1.36.3");
         assert_eq!(plan.labels[label::ETCD], "3.6.16");
         assert_eq!(plan.labels[label::PLAN], plan.digest);
+
         let text = plan.to_string();
-        assert!(
-            plan.stages
-                .iter()
-                .all(|stage| text.contains(&stage.key[..12])),
-            "{text}"
-        );
-        assert!(
-            text.contains("k8s.io/kubernetes v1.36.3 from the release server, else from Go modules, sums pinned")
-                && text.contains("3.6.16-0"),
-            "{text}"
-        );
+        for stage in plan.stages.in_order() {
+            assert!(text.contains(&stage.key[..12]), "{text}");
+        }
+        for part in [
+            "k8s.io/kubernetes v1.36.3 from the release server, else from Go modules, sums pinned",
+            "3.6.16-0",
+        ] {
+            assert!(text.contains(part), "{text}");
+        }
     }
 
     #[test]
     fn another_name_does_not_change_what_is_inside() {
-        let named = |tag: &str| {
-            ImagePlan::new(
-                &Source::Go(KUBERNETES.into()),
-                &Source::Go(ETCD.into()),
-                Some(tag),
-                None,
-            )
-        };
-        let plan = named("host:5000/my/node").expect("a name");
-        assert_eq!(plan.tag, "host:5000/my/node:latest");
-        assert_eq!(plan.digest, self::plan(KUBERNETES, ETCD).digest);
-        for bad in ["Upper/node:1", "a b", "x:", "x:-1", "/x", "x/:1", ""] {
-            assert!(named(bad).is_err(), "{bad}");
+        let plan = default_plan_named("host:5000/my/node").unwrap();
+        assert_eq!(plan.name, "host:5000/my/node:latest");
+        assert_eq!(plan.digest, node_plan(KUBERNETES, ETCD).digest);
+
+        for invalid in ["Upper/node:1", "a b", "x:", "x:-1", "/x", "x/:1", ""] {
+            assert!(default_plan_named(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn parts_cannot_run_into_each_other() {
-        assert_ne!(key(&["ab", "c"]), key(&["a", "bc"]));
-        assert_ne!(key(&["a"]), key(&["a", ""]));
-    }
+    fn name_labels_and_digest_of_an_etcd_image_follow_the_version() {
+        let old = etcd_plan("3.6.16");
+        let new = etcd_plan("v3.7.3");
 
-    #[test]
-    fn a_source_is_a_version_unless_it_looks_like_a_path() {
-        let dir = |p: &str| Source::Dir(p.into());
-        let go = |v: &str| Source::Go(v.into());
-        for (text, want) in [
-            ("v1.36.3", go("v1.36.3")),
-            ("go:1.36.3", go("1.36.3")),
-            ("./out", dir("./out")),
-            ("/out", dir("/out")),
-            ("dir:out", dir("out")),
-            ("path:bin", dir("bin")),
-            (".", dir(".")),
-            ("latest", go("latest")),
-        ] {
-            assert_eq!(text.parse::<Source>(), Ok(want), "{text}");
-        }
+        assert_eq!(old.name, "joinder/etcd:v3.6.16");
+        assert_eq!(new.name, "joinder/etcd:v3.7.3");
+        assert_eq!(old.labels[label::IMAGE], "etcd");
+        assert_eq!(old.labels[label::ETCD], "3.6.16");
+        assert_ne!(old.digest, new.digest);
+        assert_eq!(old, etcd_plan("v3.6.16"));
     }
 }

@@ -1,24 +1,30 @@
 //! The root file system, made by debootstrap, and the parts of it that other images use.
-//!
-//! The finished stage contains `base.tar` (the node image's lowest layer) with its digest in `base.diff`, the folder
-//! `kube-proxy/`, and catatonit as `pause`.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::os::unix::fs::symlink;
 use std::path::Path;
+use std::{fs, io};
 
-use super::host::{self, Task, run};
 use super::layer::{Layer, LayerWriter, Packing};
+use super::libraries::{copy_between_roots, libraries_in_ldd_output};
 use crate::image::default_versions::DEBIAN;
-use crate::image::error::{ImageError, OnPath};
+use crate::image::error::{ImageError, PathContext};
+use crate::image::host;
+use crate::image::host::command::HostCommand;
+use crate::image::host::files::{list_names, read_text, run_blocking};
 use crate::sys::stop::Stop;
 
+// The contents of the finished stage.
+const LAYER_FILE: &str = "base.tar";
+const DIFF_ID_FILE: &str = "base.diff";
+pub(super) const KUBE_PROXY_TOOLS_DIR: &str = "kube-proxy";
+pub(super) const CATATONIT_FILE: &str = "pause";
+
 /// Increased when this file changes what is built, so that older stages are not reused.
-const RECIPE: &str = "3";
+const RECIPE_VERSION: &str = "3";
 
 /// The packages that a node needs in addition to Debian's minimum.
-pub(crate) const PACKAGES: &[&str] = &[
+pub(super) const PACKAGES: &[&str] = &[
     "systemd",
     "systemd-sysv",
     "dbus",
@@ -46,12 +52,12 @@ pub(crate) const PACKAGES: &[&str] = &[
 ];
 
 /// Programs that kube-proxy calls. The iptables commands are links to the first one.
-const PROXY_TOOLS: &[&str] = &[
+const KUBE_PROXY_TOOLS: &[&str] = &[
     "/usr/sbin/xtables-nft-multi",
     "/usr/sbin/nft",
     "/usr/sbin/conntrack",
 ];
-const XTABLES_NAMES: &[&str] = &[
+const IPTABLES_COMMANDS: &[&str] = &[
     "iptables",
     "iptables-save",
     "iptables-restore",
@@ -60,7 +66,7 @@ const XTABLES_NAMES: &[&str] = &[
     "ip6tables-restore",
 ];
 /// Folders whose contents are left out: caches, and files that are created at boot.
-const HOLLOW: &[&str] = &[
+const EMPTIED_DIRS: &[&str] = &[
     "dev",
     "proc",
     "sys",
@@ -73,7 +79,7 @@ const HOLLOW: &[&str] = &[
     "var/backups",
 ];
 /// Documentation and translations, which nobody reads in a node.
-const UNREAD: &[&str] = &[
+const DOCUMENTATION_DIRS: &[&str] = &[
     "usr/share/man",
     "usr/share/info",
     "usr/share/locale",
@@ -83,229 +89,193 @@ const UNREAD: &[&str] = &[
 ];
 
 /// Everything in this file that affects the result, for the stage's key.
-pub(crate) fn inputs() -> String {
-    [
-        &[RECIPE],
+pub(super) fn key_input() -> String {
+    let lists = [
+        &[RECIPE_VERSION],
         PACKAGES,
-        PROXY_TOOLS,
-        XTABLES_NAMES,
-        HOLLOW,
-        UNREAD,
-    ]
-    .map(|list| list.join(","))
-    .join(";")
+        KUBE_PROXY_TOOLS,
+        IPTABLES_COMMANDS,
+        EMPTIED_DIRS,
+        DOCUMENTATION_DIRS,
+    ];
+    lists.map(|list| list.join(",")).join(";")
 }
 
-/// Builds the stage in `dir`.
-pub(crate) async fn make(mirror: &str, dir: &Path, stop: &Stop) -> Result<(), ImageError> {
-    let root = dir.join("root");
-    let include = format!("--include={}", PACKAGES.join(","));
-    let arch = format!("--arch={}", host::arch());
-    let at = root.display().to_string();
-    let argv = [
-        "debootstrap",
-        "--variant=minbase",
-        &arch,
-        &include,
-        DEBIAN,
-        &at,
-        mirror,
-    ];
-    let mut task = Task::new(
-        format!("make a root file system of Debian {DEBIAN} from {mirror}"),
-        &argv,
-    );
-    task.isolated = true;
-    task.env = vec![
-        ("LC_ALL", "C".into()),
-        ("DEBIAN_FRONTEND", "noninteractive".into()),
-    ];
-    run(&task, stop).await?;
+pub(super) async fn build_stage(
+    mirror: &str,
+    stage_dir: &Path,
+    stop: &Stop,
+) -> Result<(), ImageError> {
+    let root = stage_dir.join("root");
+    run_debootstrap(mirror, &root, stop).await?;
 
-    proxy_tools(&root, &dir.join("kube-proxy"), stop).await?;
-    let pause = root.join("usr/bin/catatonit");
-    std::fs::copy(&pause, dir.join("pause")).on("copy", &pause)?;
+    copy_kube_proxy_tools(&root, &stage_dir.join(KUBE_PROXY_TOOLS_DIR), stop).await?;
+    let catatonit = root.join("usr/bin/catatonit");
+    fs::copy(&catatonit, stage_dir.join(CATATONIT_FILE)).path_context("copy", &catatonit)?;
 
-    let dir = dir.to_owned();
-    blocking(move || {
-        trim(&root).on("trim the root file system", &root)?;
-        let pack = || {
-            let mut layer = LayerWriter::create(&dir.join("base.tar"), Packing::Plain)?;
-            layer.tree(&root, HOLLOW)?;
-            let layer = layer.finish()?;
-            std::fs::write(dir.join("base.diff"), layer.diff)?;
-            std::fs::remove_dir_all(&root)
-        };
-        pack().on("pack the root file system", &root)
+    let stage_dir = stage_dir.to_owned();
+    run_blocking(move || {
+        adapt_for_nodes(&root).path_context("trim the root file system", &root)?;
+        pack_and_remove(&root, &stage_dir).path_context("pack the root file system", &root)
     })
     .await
 }
 
 /// The lowest layer of node images, from a finished stage.
-pub(crate) fn base(stage: &Path) -> Result<Layer, ImageError> {
-    let path = stage.join("base.diff");
-    let diff = std::fs::read_to_string(&path).on("read", &path)?;
+pub(super) fn finished_layer(stage_dir: &Path) -> Result<Layer, ImageError> {
     Ok(Layer {
-        file: stage.join("base.tar"),
-        diff,
+        file: stage_dir.join(LAYER_FILE),
+        diff_id: read_text(&stage_dir.join(DIFF_ID_FILE))?,
     })
 }
 
-async fn proxy_tools(root: &Path, to: &Path, stop: &Stop) -> Result<(), ImageError> {
-    copy_programs(root, PROXY_TOOLS, to, stop).await?;
-    let op = "prepare kube-proxy's tools in";
-    let links = || -> io::Result<()> {
-        for name in XTABLES_NAMES {
-            symlink("xtables-nft-multi", to.join("usr/sbin").join(name))?;
-        }
-        for dir in ["run", "tmp", "etc"] {
-            std::fs::create_dir_all(to.join(dir))?;
-        }
-        Ok(())
-    };
-    links().on(op, to)?;
+async fn run_debootstrap(mirror: &str, root: &Path, stop: &Stop) -> Result<(), ImageError> {
+    let action = format!("make a root file system of Debian {DEBIAN} from {mirror}");
+    let argv = [
+        "debootstrap",
+        "--variant=minbase",
+        &format!("--arch={}", host::arch()),
+        &format!("--include={}", PACKAGES.join(",")),
+        DEBIAN,
+        &root.display().to_string(),
+        mirror,
+    ];
+
+    HostCommand::new(action, &argv)
+        .isolated()
+        .env("LC_ALL", "C")
+        .env("DEBIAN_FRONTEND", "noninteractive")
+        .run(stop)
+        .await?;
+    Ok(())
+}
+
+async fn copy_kube_proxy_tools(
+    root: &Path,
+    destination: &Path,
+    stop: &Stop,
+) -> Result<(), ImageError> {
+    let action = "prepare kube-proxy's tools in";
+    copy_with_libraries(KUBE_PROXY_TOOLS, root, destination, stop).await?;
+    create_kube_proxy_links_and_dirs(destination).path_context(action, destination)?;
+
     // iptables loads its extensions by name at run time, so ldd does not list them. Some need further libraries: without libm,
     // `statistic` does not load, and Services with two endpoints do not work
+    let extensions = list_iptables_extensions(root).path_context(action, root)?;
+    let extensions: Vec<&str> = extensions.iter().map(String::as_str).collect();
+    copy_with_libraries(&extensions, root, destination, stop).await
+}
+
+fn create_kube_proxy_links_and_dirs(root: &Path) -> io::Result<()> {
+    for command in IPTABLES_COMMANDS {
+        symlink("xtables-nft-multi", root.join("usr/sbin").join(command))?;
+    }
+    for dir in ["run", "tmp", "etc"] {
+        fs::create_dir_all(root.join(dir))?;
+    }
+    Ok(())
+}
+
+/// They are in `/usr/lib/TARGET/xtables`, where TARGET depends on the architecture.
+fn list_iptables_extensions(root: &Path) -> io::Result<Vec<String>> {
+    let lib_dir = root.join("usr/lib");
     let mut extensions = Vec::new();
-    for lib in entries(&root.join("usr/lib")).on(op, root)? {
-        let names = entries(&root.join("usr/lib").join(&lib).join("xtables")).unwrap_or_default();
-        extensions.extend(
-            names
-                .into_iter()
-                .map(|name| format!("/usr/lib/{lib}/xtables/{name}")),
-        );
+    for target in list_names(&lib_dir)? {
+        let names = list_names(&lib_dir.join(&target).join("xtables"));
+        for name in names.unwrap_or_default() {
+            extensions.push(format!("/usr/lib/{target}/xtables/{name}"));
+        }
     }
+
     extensions.sort();
-    copy_programs(
-        root,
-        &extensions.iter().map(String::as_str).collect::<Vec<_>>(),
-        to,
-        stop,
-    )
-    .await
+    Ok(extensions)
 }
 
-/// The names of everything in a folder.
-pub(crate) fn entries(dir: &Path) -> io::Result<Vec<String>> {
-    std::fs::read_dir(dir)?
-        .map(|e| Ok(e?.file_name().to_string_lossy().into_owned()))
-        .collect()
-}
+/// Copies programs or loadable objects out of the root file system, with the libraries that its loader finds for them.
+async fn copy_with_libraries(
+    programs: &[&str],
+    root: &Path,
+    destination: &Path,
+    stop: &Stop,
+) -> Result<(), ImageError> {
+    let first_program = programs.first().copied().unwrap_or_default();
+    let action = format!("find the libraries of {first_program}");
+    let ldd_output = HostCommand::new(action, &["chroot", &root.display().to_string(), "ldd"])
+        .args(programs)
+        .isolated()
+        .env("LC_ALL", "C")
+        .env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin")
+        .run(stop)
+        .await?;
 
-/// Removes what a node does not need, and what belongs to the machine that built it.
-fn trim(root: &Path) -> io::Result<()> {
-    for path in UNREAD {
-        // some packages have none of them
-        let _ = std::fs::remove_dir_all(root.join(path));
+    let mut paths: BTreeSet<&str> = programs.iter().copied().collect();
+    paths.extend(libraries_in_ldd_output(&ldd_output));
+    for path in paths {
+        copy_between_roots(path, root, destination)?;
     }
-    let doc = root.join("usr/share/doc");
-    for package in entries(&doc)? {
-        for name in entries(&doc.join(&package)).unwrap_or_default() {
-            // keep licences
+    Ok(())
+}
+
+fn adapt_for_nodes(root: &Path) -> io::Result<()> {
+    remove_documentation(root)?;
+
+    // the kubelet expects CNI plugins in another folder than Debian's
+    fs::create_dir_all(root.join("opt/cni"))?;
+    fs::rename(root.join("usr/lib/cni"), root.join("opt/cni/bin"))?;
+    symlink("/opt/cni/bin", root.join("usr/lib/cni"))?;
+
+    // the engine copies the image's /var to each node's volume, so keep the package database out of it
+    fs::rename(root.join("var/lib/dpkg"), root.join("usr/lib/dpkg-db"))?;
+    symlink("../../usr/lib/dpkg-db", root.join("var/lib/dpkg"))?;
+
+    clear_machine_identity(root)
+}
+
+/// Keeps the licences.
+fn remove_documentation(root: &Path) -> io::Result<()> {
+    for dir in DOCUMENTATION_DIRS {
+        // not all of them exist
+        let _ = fs::remove_dir_all(root.join(dir));
+    }
+
+    let doc_dir = root.join("usr/share/doc");
+    for package in list_names(&doc_dir)? {
+        let package_dir = doc_dir.join(package);
+        for name in list_names(&package_dir).unwrap_or_default() {
             if name != "copyright" {
-                let path = doc.join(&package).join(name);
-                if path.is_dir() && !path.is_symlink() {
-                    std::fs::remove_dir_all(path)?
-                } else {
-                    std::fs::remove_file(path)?
-                }
+                remove_file_or_dir(&package_dir.join(name))?;
             }
         }
     }
-    // the kubelet expects CNI plugins in another folder than Debian's
-    std::fs::create_dir_all(root.join("opt/cni"))?;
-    std::fs::rename(root.join("usr/lib/cni"), root.join("opt/cni/bin"))?;
-    symlink("/opt/cni/bin", root.join("usr/lib/cni"))?;
-    // the engine copies the image's /var to each node's volume, so keep the package database out of it
-    std::fs::rename(root.join("var/lib/dpkg"), root.join("usr/lib/dpkg-db"))?;
-    symlink("../../usr/lib/dpkg-db", root.join("var/lib/dpkg"))?;
-    // each node creates its own id when it first starts
-    let dbus = root.join("var/lib/dbus/machine-id");
-    if dbus.exists() {
-        std::fs::remove_file(&dbus)?;
-        symlink("/etc/machine-id", &dbus)?;
-    }
-    for (path, text) in [
-        ("etc/machine-id", ""),
-        ("etc/resolv.conf", ""),
-        ("etc/hostname", "node\n"),
-    ] {
-        std::fs::write(root.join(path), text)?;
-    }
     Ok(())
 }
 
-/// Runs blocking work in a separate thread.
-pub(crate) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, ImageError> + Send + 'static,
-) -> Result<T, ImageError> {
-    tokio::task::spawn_blocking(work)
-        .await
-        .map_err(|e| ImageError::Other(format!("a part of the build was given up: {e}")))?
-}
-
-/// Copies programs and loadable objects, and the libraries that the loader finds for them, from the root file system `root`
-/// into `to`.
-async fn copy_programs(
-    root: &Path,
-    programs: &[&str],
-    to: &Path,
-    stop: &Stop,
-) -> Result<(), ImageError> {
-    let mut paths: BTreeSet<String> = programs.iter().map(|p| (*p).to_owned()).collect();
-    let op = format!(
-        "find the libraries of {}",
-        programs.first().copied().unwrap_or_default()
-    );
-    let mut task = Task::new(
-        op,
-        &[&["chroot", &root.display().to_string(), "ldd"], programs].concat(),
-    );
-    task.env = vec![
-        ("LC_ALL", "C".into()),
-        ("PATH", "/usr/sbin:/usr/bin:/sbin:/bin".into()),
-    ];
-    task.isolated = true;
-    paths.extend(libraries(&run(&task, stop).await?));
-    for path in paths {
-        copy_file(root, &path, to)?;
+fn remove_file_or_dir(path: &Path) -> io::Result<()> {
+    if path.is_dir() && !path.is_symlink() {
+        fs::remove_dir_all(path)
+    } else {
+        fs::remove_file(path)
     }
-    Ok(())
 }
 
-/// Copies one file to the same place under another root.
-pub(crate) fn copy_file(root: &Path, path: &str, to: &Path) -> Result<(), ImageError> {
-    let path = path.trim_start_matches('/');
-    let (from, target) = (root.join(path), to.join(path));
-    if let Some(dir) = target.parent() {
-        std::fs::create_dir_all(dir).on("make the folder", dir)?;
+/// Removes what belongs to the machine that has built the image. Each node creates its id when it first starts.
+fn clear_machine_identity(root: &Path) -> io::Result<()> {
+    let dbus_machine_id = root.join("var/lib/dbus/machine-id");
+    if dbus_machine_id.exists() {
+        fs::remove_file(&dbus_machine_id)?;
+        symlink("/etc/machine-id", &dbus_machine_id)?;
     }
-    std::fs::copy(&from, &target).on("copy", &from)?;
-    Ok(())
+
+    fs::write(root.join("etc/machine-id"), "")?;
+    fs::write(root.join("etc/resolv.conf"), "")?;
+    fs::write(root.join("etc/hostname"), "node\n")
 }
 
-/// The absolute paths in the output of `ldd`. The kernel's own library has none. With several programs, the lines that name
-/// them end with a colon.
-pub(crate) fn libraries(said: &str) -> Vec<String> {
-    let lines = said.lines().filter(|line| !line.ends_with(':'));
-    lines
-        .filter_map(|line| line.split_whitespace().find(|word| word.starts_with('/')))
-        .map(ToOwned::to_owned)
-        .collect()
-}
+fn pack_and_remove(root: &Path, stage_dir: &Path) -> io::Result<()> {
+    let mut writer = LayerWriter::create(&stage_dir.join(LAYER_FILE), Packing::Plain)?;
+    writer.add_tree(root, EMPTIED_DIRS)?;
+    let layer = writer.finish()?;
 
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn libraries_and_the_loader_are_read_from_ldd() {
-        let said = "/usr/sbin/nft:\n\tlinux-vdso.so.1 (0x00007ffd)\n\tlibmnl.so.0 => /lib/x86_64-linux-gnu/libmnl.so.0 (0x00007f)\n\t/lib64/ld-linux-x86-64.so.2 (0x00007f)\n";
-        assert_eq!(
-            super::libraries(said),
-            [
-                "/lib/x86_64-linux-gnu/libmnl.so.0",
-                "/lib64/ld-linux-x86-64.so.2"
-            ]
-        );
-        assert!(super::libraries("\tnot a dynamic executable\n").is_empty());
-    }
+    fs::write(stage_dir.join(DIFF_ID_FILE), layer.diff_id)?;
+    fs::remove_dir_all(root)
 }

@@ -2,228 +2,235 @@
 
 use std::cmp::Reverse;
 
-use super::published::{Published, repository_and_tag, version_in_tag};
-use super::pull::{self, existing};
-use crate::engine::label::{CREATED, ETCD, IMAGE, KUBERNETES};
-use crate::engine::{Image, Runtime};
-use crate::image::build::containers::Say;
-use crate::image::default_versions;
-use crate::image::default_versions::{CLUSTER_API_NAME, ETCD_ALONE, NODE, RELEASE_NAME};
-use crate::image::error::{Doing, ImageError};
+use super::published::{NodeImageName, Published, sort_newest_first};
+use super::pull::{find_image, pull_if_missing};
+use crate::engine::{Image, Runtime, label};
+use crate::image::default_versions::{
+    self, CLUSTER_API_REPOSITORY, ETCD_IMAGE_KIND, NODE_IMAGE_KIND,
+};
+use crate::image::error::{EngineContext, ImageError};
+use crate::image::name::{derived_node_image_name, repository, version_in_tag};
+use crate::image::session::Session;
 use crate::image::version::{Version, VersionRequest};
-use crate::sys::stop::Stop;
 
 /// The source of a cluster's node image.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: NodeImageChoice
 pub enum NodeImage {
     /// joinder has built or pulled it.
+    // RENAME: Present
     Here(Image),
     /// It has the name of a published image, but not the listed digest: it came by `docker load`, from a mirror, or with an older kind.
+    // RENAME: PresentByName
     Tagged(Image),
     /// It has to be pulled by this name.
+    // RENAME: ToPull
     Published(String),
 }
 
 /// Chooses a node image: one that was built here, else a published one, preferably from the engine. `None` if one has to be made.
-pub(crate) async fn choose(
-    runtime: &dyn Runtime,
+pub(crate) async fn choose_node_image(
+    engine: &dyn Runtime,
     published: &Published,
-    wanted: &VersionRequest,
+    request: &VersionRequest,
 ) -> Result<Option<NodeImage>, ImageError> {
-    if let Some(image) = built_node_image(runtime, wanted, None).await? {
+    if let Some(image) = find_built_node_image(engine, request, None).await? {
         return Ok(Some(NodeImage::Here(image)));
     }
 
-    let listed = published.node_image(wanted);
+    let listed = published.find_node_image(request);
     if let Some(listed) = listed
-        && let Some(image) = existing(runtime, &listed.name).await?
+        && let Some(image) = find_image(engine, &listed.name).await?
     {
         return Ok(Some(NodeImage::Here(image)));
     }
 
-    let mut tagged = tagged_node_images(runtime, published).await?;
-    tagged.retain(|(version, _)| wanted.accepts(version));
-    if let Some((_, name)) = tagged.first() {
-        return Ok(existing(runtime, name).await?.map(NodeImage::Tagged));
+    for tagged in list_named_like_published(engine, published).await? {
+        if request.accepts(&tagged.kubernetes) {
+            let image = find_image(engine, &tagged.name).await?;
+            return Ok(image.map(NodeImage::Tagged));
+        }
     }
+
     Ok(listed.map(|listed| NodeImage::Published(listed.name.clone())))
 }
 
 /// The image of a cluster that names no version. If the list lacks the default minor version, it is the newest one in the list.
+// RENAME: choose_default_node_image
 pub async fn default_node_image(
-    runtime: &dyn Runtime,
+    engine: &dyn Runtime,
     published: &Published,
 ) -> Result<NodeImage, ImageError> {
-    if let Some(image) = choose(runtime, published, &VersionRequest::default()).await? {
-        return Ok(image);
+    if let Some(choice) = choose_node_image(engine, published, &VersionRequest::default()).await? {
+        return Ok(choice);
     }
 
     let newest = &published.node_images()[0];
-    let chosen = choose(
-        runtime,
-        published,
-        &VersionRequest::Exact(newest.kubernetes.clone()),
-    )
-    .await?;
-    Ok(chosen.unwrap_or_else(|| NodeImage::Published(newest.name.clone())))
+    let request = VersionRequest::Exact(newest.kubernetes.clone());
+    let choice = choose_node_image(engine, published, &request).await?;
+    Ok(choice.unwrap_or_else(|| NodeImage::Published(newest.name.clone())))
 }
 
-/// An image of `joinder build node-image`. The default versions are preferred to others, then newer ones.
-pub(crate) async fn built_node_image(
-    runtime: &dyn Runtime,
-    wanted: &VersionRequest,
+/// An image of `joinder build node-image`.
+pub(crate) async fn find_built_node_image(
+    engine: &dyn Runtime,
+    request: &VersionRequest,
     etcd: Option<&Version>,
 ) -> Result<Option<Image>, ImageError> {
-    let mut labels = vec![format!("{IMAGE}={NODE}")];
-    labels.extend(etcd.map(|etcd| format!("{ETCD}={etcd}")));
+    let mut filters = vec![kind_filter(NODE_IMAGE_KIND)];
+    if let Some(etcd) = etcd {
+        filters.push(etcd_filter(etcd));
+    }
 
-    let mut images = all(runtime, &labels).await?;
-    images
-        .retain(|image| labelled_kubernetes(image).is_some_and(|version| wanted.accepts(&version)));
-    images.sort_by_key(|image| {
-        let is_default = has_label(image, KUBERNETES, default_versions::KUBERNETES);
-        (
-            image.tags.is_empty(),
-            !is_default,
-            Reverse(labelled_kubernetes(image)),
-            !has_label(image, ETCD, default_versions::ETCD),
-        )
+    let mut images = list_built_images(engine, &filters).await?;
+    images.retain(|image| {
+        kubernetes_in_label(image).is_some_and(|version| request.accepts(&version))
     });
-    first_checked(runtime, images).await
+    images.sort_by_key(|image| Reverse(Preference::of(image)));
+    inspect_first(engine, images).await
+}
+
+/// Orders the node images that fit a request. The greatest one is used; earlier fields count more.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Preference {
+    has_name: bool,
+    has_default_kubernetes: bool,
+    kubernetes: Option<Version>,
+    has_default_etcd: bool,
+}
+
+impl Preference {
+    fn of(image: &Image) -> Self {
+        Self {
+            has_name: !image.tags.is_empty(),
+            has_default_kubernetes: has_label(
+                image,
+                label::KUBERNETES,
+                default_versions::KUBERNETES,
+            ),
+            kubernetes: kubernetes_in_label(image),
+            has_default_etcd: has_label(image, label::ETCD, default_versions::ETCD),
+        }
+    }
 }
 
 /// An image of `joinder build etcd-image`.
-pub(crate) async fn built_etcd_image(
-    runtime: &dyn Runtime,
+pub(crate) async fn find_built_etcd_image(
+    engine: &dyn Runtime,
     version: &Version,
 ) -> Result<Option<Image>, ImageError> {
-    let images = all(
-        runtime,
-        &[format!("{IMAGE}={ETCD_ALONE}"), format!("{ETCD}={version}")],
-    )
-    .await?;
-    first_checked(runtime, images).await
-}
-
-/// The versions and names of all node images of releases that the engine has, newest first.
-pub(crate) async fn present_node_images(
-    runtime: &dyn Runtime,
-    published: &Published,
-) -> Result<Vec<(Version, String)>, ImageError> {
-    let mut present = tagged_node_images(runtime, published).await?;
-    for listed in published.node_images() {
-        if runtime
-            .image(&listed.name)
-            .await
-            .doing("look for an image")?
-            .is_some()
-        {
-            present.push((listed.kubernetes.clone(), listed.name.clone()));
-        }
-    }
-    for image in node_images(runtime).await? {
-        present.extend(
-            labelled_kubernetes(&image).map(|version| (version, reference(&image).to_owned())),
-        );
-    }
-
-    present.sort_by(|(a, _), (b, _)| b.cmp(a));
-    Ok(present)
+    let filters = [kind_filter(ETCD_IMAGE_KIND), etcd_filter(version)];
+    let images = list_built_images(engine, &filters).await?;
+    inspect_first(engine, images).await
 }
 
 /// The newest image that joinder has made of a release's files.
-pub(crate) async fn made_node_image(
-    runtime: &dyn Runtime,
-    wanted: &VersionRequest,
+pub(crate) async fn find_derived_node_image(
+    engine: &dyn Runtime,
+    request: &VersionRequest,
 ) -> Result<Option<Image>, ImageError> {
-    let mut images = runtime
-        .images(&[KUBERNETES.to_owned()])
-        .await
-        .doing("look for images")?;
-    images.retain(|image| {
-        labelled_kubernetes(image).is_some_and(|version| {
-            wanted.accepts(&version) && has_name(image, &release_name(&version, None))
-        })
-    });
-    images.sort_by_key(|image| Reverse(labelled_kubernetes(image)));
-    first_checked(runtime, images).await
+    let mut images = list_images(engine, &[label::KUBERNETES.to_owned()]).await?;
+    images.retain(|image| is_derived_for(image, request));
+    images.sort_by_key(|image| Reverse(kubernetes_in_label(image)));
+    inspect_first(engine, images).await
 }
 
-/// The name of the image that joinder makes for a release, with kubeadm's own etcd or another one.
-pub(crate) fn release_name(kubernetes: &Version, etcd: Option<&Version>) -> String {
-    let etcd = etcd
-        .map(|etcd| format!("-etcd{}", etcd.in_image_tag()))
-        .unwrap_or_default();
-    format!("{RELEASE_NAME}:v{}{etcd}", kubernetes.in_image_tag())
+fn is_derived_for(image: &Image, request: &VersionRequest) -> bool {
+    let Some(version) = kubernetes_in_label(image) else {
+        return false;
+    };
+    request.accepts(&version) && has_name(image, &derived_node_image_name(&version, None))
 }
 
-/// Versions and names of images that are called like published ones, in any registry, newest first.
-async fn tagged_node_images(
-    runtime: &dyn Runtime,
+/// The published and the built node images that the engine has, newest version first.
+pub(crate) async fn list_present_node_images(
+    engine: &dyn Runtime,
     published: &Published,
-) -> Result<Vec<(Version, String)>, ImageError> {
-    let images = runtime.images(&[]).await.doing("look for images")?;
-    let names = images
-        .into_iter()
-        .flat_map(|image| image.tags)
-        .filter(|name| is_kinds_name(name) || published.lists(name));
+) -> Result<Vec<NodeImageName>, ImageError> {
+    let mut present = list_named_like_published(engine, published).await?;
 
-    let mut tagged: Vec<_> = names
-        .filter_map(|name| Some((version_in_tag(&name)?, name)))
-        .collect();
-    tagged.sort_by(|(a, _), (b, _)| b.cmp(a));
-    Ok(tagged)
+    for listed in published.node_images() {
+        let image = engine
+            .image(&listed.name)
+            .await
+            .engine_context("look for an image")?;
+        if image.is_some() {
+            present.push(listed.clone());
+        }
+    }
+
+    for image in node_images(engine).await? {
+        if let Some(kubernetes) = kubernetes_in_label(&image) {
+            let name = reference(&image).to_owned();
+            present.push(NodeImageName { kubernetes, name });
+        }
+    }
+
+    sort_newest_first(&mut present);
+    Ok(present)
 }
 
-fn is_kinds_name(name: &str) -> bool {
-    let (repository, _) = repository_and_tag(name);
+/// Images that are called like published ones, in any registry, newest version first.
+async fn list_named_like_published(
+    engine: &dyn Runtime,
+    published: &Published,
+) -> Result<Vec<NodeImageName>, ImageError> {
+    let images = list_images(engine, &[]).await?;
+
+    let mut matches = Vec::new();
+    for name in images.into_iter().flat_map(|image| image.tags) {
+        if (is_in_kinds_repository(&name) || published.contains(&name))
+            && let Some(kubernetes) = version_in_tag(&name)
+        {
+            matches.push(NodeImageName { kubernetes, name });
+        }
+    }
+
+    sort_newest_first(&mut matches);
+    Ok(matches)
+}
+
+fn is_in_kinds_repository(name: &str) -> bool {
+    let repository = repository(name);
     repository == "kindest/node" || repository.ends_with("/kindest/node")
 }
 
 /// The node image with this version of Cluster API, or with `dev`.
-pub async fn cluster_api(runtime: &dyn Runtime, version: &str) -> Result<Image, ImageError> {
-    existing(runtime, &format!("{CLUSTER_API_NAME}:{version}"))
-        .await?
-        .ok_or_else(|| ImageError::Missing {
-            what: format!("image with Cluster API {version}"),
-            why: None,
-            hint: cluster_api_command(version),
-        })
+// RENAME: find_cluster_api_image
+pub async fn cluster_api(engine: &dyn Runtime, version: &str) -> Result<Image, ImageError> {
+    let image = find_image(engine, &format!("{CLUSTER_API_REPOSITORY}:{version}")).await?;
+    image.ok_or_else(|| ImageError::Missing {
+        description: format!("image with Cluster API {version}"),
+        reason: None,
+        hint: cluster_api_command(version),
+    })
 }
 
 /// The command that builds the image with Cluster API, which nobody publishes.
+// RENAME: cluster_api_build_command
 pub fn cluster_api_command(version: &str) -> String {
-    format!(
-        "joinder build capi-managers --cluster-api {}",
-        if version == "dev" { "DIR" } else { version }
-    )
+    let source = if version == "dev" { "DIR" } else { version };
+    format!("joinder build capi-managers --cluster-api {source}")
 }
 
-/// An image by name or id. The engine pulls it if it is missing.
-pub async fn named(
-    runtime: &dyn Runtime,
-    name: &str,
-    stop: &Stop,
-    say: &Say<'_>,
-) -> Result<Image, ImageError> {
-    let why = match pull::get(runtime, name, stop, say).await {
-        Err(ImageError::Source { why, .. }) => why,
-        found => return found,
+/// An image that a user has named, which is pulled if it is missing. If that fails, the error offers alternatives.
+pub(crate) async fn get_named_image(session: Session<'_>, name: &str) -> Result<Image, ImageError> {
+    let reason = match pull_if_missing(session, name).await {
+        Err(ImageError::Pull { reason, .. }) => reason,
+        result => return result,
     };
 
-    let built: Vec<String> = node_images(runtime)
-        .await?
-        .iter()
-        .map(|image| reference(image).to_owned())
-        .collect();
-    let alternative = if built.is_empty() {
+    let built_images = node_images(session.engine).await?;
+    let built_names: Vec<&str> = built_images.iter().map(reference).collect();
+    let alternative = if built_names.is_empty() {
         "build an image: joinder build node-image".to_owned()
     } else {
-        format!("use a node image that is there: {}", built.join(", "))
+        format!("use a node image that is there: {}", built_names.join(", "))
     };
+
     Err(ImageError::Missing {
-        what: format!("image {name:?}"),
-        why: Some(format!("it cannot be pulled: {why}")),
+        description: format!("image {name:?}"),
+        reason: Some(format!("it cannot be pulled: {reason}")),
         hint: format!(
             "check the name; if the registry needs a login, run `docker login` for it; or {alternative}"
         ),
@@ -231,55 +238,67 @@ pub async fn named(
 }
 
 /// All images of `joinder build node-image`, newest first.
-pub async fn node_images(runtime: &dyn Runtime) -> Result<Vec<Image>, ImageError> {
-    all(runtime, &[format!("{IMAGE}={NODE}")]).await
+// RENAME: list_built_node_images
+pub async fn node_images(engine: &dyn Runtime) -> Result<Vec<Image>, ImageError> {
+    list_built_images(engine, &[kind_filter(NODE_IMAGE_KIND)]).await
 }
 
 /// The name for creating containers from an image: its first tag, or its id.
+// RENAME: image_reference
 pub fn reference(image: &Image) -> &str {
-    image.tags.first().map_or(&image.id, |tag| tag)
+    image.tags.first().unwrap_or(&image.id)
 }
 
-/// Locally built images with these labels, newest first.
-pub(crate) async fn all(
-    runtime: &dyn Runtime,
-    labels: &[String],
+/// Images with these labels that joinder has built from a plan, newest first.
+pub(crate) async fn list_built_images(
+    engine: &dyn Runtime,
+    filters: &[String],
 ) -> Result<Vec<Image>, ImageError> {
-    let mut images = runtime.images(labels).await.doing("look for images")?;
+    let mut images = list_images(engine, filters).await?;
     images.retain(is_original);
     // an image without a name was replaced by a newer one
     images.sort_by_key(|image| (image.tags.is_empty(), Reverse(image.created)));
     Ok(images)
 }
 
+async fn list_images(engine: &dyn Runtime, filters: &[String]) -> Result<Vec<Image>, ImageError> {
+    engine
+        .images(filters)
+        .await
+        .engine_context("look for images")
+}
+
+pub(crate) fn kind_filter(kind: &str) -> String {
+    format!("{}={kind}", label::IMAGE)
+}
+
+fn etcd_filter(version: &Version) -> String {
+    format!("{}={version}", label::ETCD)
+}
+
 /// An image derived from ours inherits its labels, including the creation time, but is newer.
 fn is_original(image: &Image) -> bool {
-    let label = image
-        .labels
-        .get(CREATED)
-        .and_then(|text| text.parse::<jiff::Timestamp>().ok());
-    label.is_some_and(|at| at.as_second() == image.created)
+    label::creation_time(&image.labels).is_some_and(|time| time.as_second() == image.created)
 }
 
-/// The first image, unless it is for another processor: lists of images do not say that.
-async fn first_checked(
-    runtime: &dyn Runtime,
+/// The first image, or an error if it is for another processor: lists of images do not say that.
+async fn inspect_first(
+    engine: &dyn Runtime,
     images: Vec<Image>,
 ) -> Result<Option<Image>, ImageError> {
-    let Some(image) = images.into_iter().next() else {
+    let Some(first) = images.into_iter().next() else {
         return Ok(None);
     };
-    Ok(Some(
-        existing(runtime, reference(&image)).await?.unwrap_or(image),
-    ))
+    let inspected = find_image(engine, reference(&first)).await?;
+    Ok(Some(inspected.unwrap_or(first)))
 }
 
-fn labelled_kubernetes(image: &Image) -> Option<Version> {
-    Version::kubernetes(image.labels.get(KUBERNETES)?).ok()
+fn kubernetes_in_label(image: &Image) -> Option<Version> {
+    Version::try_parse(image.labels.get(label::KUBERNETES)?)
 }
 
 fn has_label(image: &Image, key: &str, value: &str) -> bool {
-    image.labels.get(key).is_some_and(|label| label == value)
+    image.labels.get(key).is_some_and(|actual| actual == value)
 }
 
 /// Podman puts `localhost/` before the names of images that were built here.
@@ -296,33 +315,42 @@ mod tests {
 
     use super::*;
     use crate::engine::fake::FakeEngine;
-    use crate::engine::label::{self, Labels};
+    use crate::engine::label::{CREATED, ETCD, IMAGE, KUBERNETES, Labels};
 
     const EPOCH: &str = "1970-01-01T00:00:00Z";
+    const LIST: &str =
+        "kindest/node:v1.36.4@sha256:00\nkindest/node:v1.34.11@sha256:01\nm/ours:v1.33.2@sha256:02";
 
     #[test]
     fn an_image_made_of_ours_is_not_ours() {
-        let image = |created| Image {
+        let original = Image {
             labels: label::of([(CREATED, "2026-12-01T13:50:46.243126967Z")]),
-            created,
+            created: 1_796_133_046,
             ..Image::default()
         };
-        assert!(is_original(&image(1_796_133_046)));
+        assert!(is_original(&original));
+
+        let derived = Image {
+            created: original.created + 1,
+            ..original.clone()
+        };
         assert!(
-            !is_original(&image(1_796_133_047)),
+            !is_original(&derived),
             "derived from it later, with its labels"
         );
-        assert!(!is_original(&Image {
+
+        let without_labels = Image {
             labels: Labels::new(),
-            ..image(1_796_133_046)
-        }));
+            ..original
+        };
+        assert!(!is_original(&without_labels));
     }
 
-    fn engine_with_built(versions: &[&str]) -> FakeEngine {
+    fn engine_with_built_images(versions: &[&str]) -> FakeEngine {
         let engine = FakeEngine::new(Arc::new(()));
         for version in versions {
             let labels = label::of([
-                (IMAGE, NODE),
+                (IMAGE, NODE_IMAGE_KIND),
                 (KUBERNETES, version),
                 (ETCD, "3.6.16"),
                 (CREATED, EPOCH),
@@ -332,18 +360,11 @@ mod tests {
         engine
     }
 
-    async fn chosen(engine: &FakeEngine, version: &str) -> String {
-        let list = Published::parse(
-            "kindest/node:v1.36.4@sha256:00\nkindest/node:v1.34.11@sha256:01\nm/ours:v1.33.2@sha256:02",
-            "list",
-        );
-        match choose(
-            engine,
-            &list.expect("valid"),
-            &VersionRequest::parse(version).expect("a version"),
-        )
-        .await
-        {
+    async fn describe_choice(engine: &FakeEngine, version: &str) -> String {
+        let published = Published::parse(LIST, "list").unwrap();
+        let request = VersionRequest::parse(version).unwrap();
+
+        match choose_node_image(engine, &published, &request).await {
             Ok(Some(NodeImage::Here(image))) => reference(&image).to_owned(),
             Ok(Some(NodeImage::Tagged(image))) => format!("tagged {}", reference(&image)),
             Ok(Some(NodeImage::Published(name))) => format!("pull {name}"),
@@ -354,10 +375,10 @@ mod tests {
 
     #[tokio::test]
     async fn an_exact_version_is_that_one_and_a_minor_version_any_patch_of_it() {
-        let engine = engine_with_built(&[
+        let engine = engine_with_built_images(&[
             "v1.35.1", "v1.35.10", "v1.35.9", "v1.36.1", "v1.36.3", "v1.36.7",
         ]);
-        for (version, want) in [
+        for (version, expected) in [
             ("1.36", "joinder/node:v1.36.3"),
             ("v1.36.1", "joinder/node:v1.36.1"),
             ("v1.35", "joinder/node:v1.35.10"),
@@ -366,13 +387,17 @@ mod tests {
             ("1.36.2", "make it"),
             ("1.3", "make it"),
         ] {
-            assert_eq!(chosen(&engine, version).await, want, "{version}");
+            assert_eq!(
+                describe_choice(&engine, version).await,
+                expected,
+                "{version}"
+            );
         }
     }
 
     #[tokio::test]
     async fn an_image_that_was_loaded_or_came_from_a_mirror_is_not_pulled_again() {
-        let engine = engine_with_built(&[]);
+        let engine = engine_with_built_images(&[]);
         for name in [
             "kindest/node:v1.36.1",
             "mirror:5000/kindest/node:v1.34.11",
@@ -382,17 +407,23 @@ mod tests {
         ] {
             engine.add_image(name, Labels::new(), []);
         }
-        assert_eq!(chosen(&engine, "1.36").await, "tagged kindest/node:v1.36.1");
         assert_eq!(
-            chosen(&engine, "1.34.11").await,
+            describe_choice(&engine, "1.36").await,
+            "tagged kindest/node:v1.36.1"
+        );
+        assert_eq!(
+            describe_choice(&engine, "1.34.11").await,
             "tagged mirror:5000/kindest/node:v1.34.11"
         );
-        assert_eq!(chosen(&engine, "1.33").await, "tagged m/ours:v1.33.2");
-        assert_eq!(chosen(&engine, "1.35").await, "make it");
+        assert_eq!(
+            describe_choice(&engine, "1.33").await,
+            "tagged m/ours:v1.33.2"
+        );
+        assert_eq!(describe_choice(&engine, "1.35").await, "make it");
 
         engine.add_image("kindest/node:v1.36.4@sha256:00", Labels::new(), []);
         assert_eq!(
-            chosen(&engine, "1.36").await,
+            describe_choice(&engine, "1.36").await,
             "kindest/node:v1.36.4@sha256:00",
             "the listed digest is preferred"
         );
@@ -400,14 +431,14 @@ mod tests {
 
     #[tokio::test]
     async fn an_image_that_was_made_for_an_old_bug_does_not_become_the_default() {
-        let engine = engine_with_built(&[]);
+        let engine = engine_with_built_images(&[]);
         engine.add_image(
             "joinder/release:v1.36.0",
             label::of([(KUBERNETES, "v1.36.0")]),
             [],
         );
         assert_eq!(
-            chosen(&engine, "1.36").await,
+            describe_choice(&engine, "1.36").await,
             "pull kindest/node:v1.36.4@sha256:00"
         );
     }
@@ -415,7 +446,7 @@ mod tests {
     #[tokio::test]
     async fn a_list_without_the_default_version_gives_its_newest() {
         let list = Published::parse("m/node:v1.34.1\nm/node:v1.35.1", "list").expect("valid");
-        let image = default_node_image(&engine_with_built(&[]), &list)
+        let image = default_node_image(&engine_with_built_images(&[]), &list)
             .await
             .expect("chosen");
         assert_eq!(image, NodeImage::Published("m/node:v1.35.1".to_owned()));
@@ -423,18 +454,18 @@ mod tests {
 
     #[tokio::test]
     async fn an_image_that_joinder_finds_itself_must_be_for_this_processor_too() {
-        let engine = engine_with_built(&[]);
+        let engine = engine_with_built_images(&[]);
         engine.add_image(
             "mine:1",
             label::of([
-                (IMAGE, NODE),
+                (IMAGE, NODE_IMAGE_KIND),
                 (KUBERNETES, "v1.36.3"),
                 (CREATED, EPOCH),
                 ("arch", "s390x"),
             ]),
             [],
         );
-        let error = chosen(&engine, "1.36").await;
+        let error = describe_choice(&engine, "1.36").await;
         assert!(error.starts_with("mine:1 is an image for s390x"), "{error}");
     }
 }

@@ -1,53 +1,60 @@
-//! Tells the image of a release from one that a user has built. The version in an own build does not say which bugs it has.
+//! Distinguishes the image of a release from one that a user has built. The version in a user's build does not say which bugs it has.
 
 use super::published::Published;
-use crate::engine::Image;
-use crate::engine::label::{ETCD, IMAGE, KUBERNETES};
+use crate::engine::{Image, label};
+use crate::image::name::without_digest;
 
-/// Is this image a user's own build? It is, unless it has the name that joinder or kind gives to the image of its release, in any registry.
-/// `named`: the name by which the user asked for it.
-pub fn is_own_build(image: &Image, named: Option<&str>) -> bool {
-    // joinder has chosen one of kind's images, which has no tag if it was pulled by its digest
-    if named.is_none()
-        && !image.labels.contains_key(IMAGE)
-        && !image.labels.contains_key(KUBERNETES)
-    {
-        return false;
+/// Whether a user has built this image. That is so unless it has the name that joinder or kind gives to the image of its release, in any
+/// registry.
+// RENAME: is_custom_build
+pub fn is_own_build(image: &Image, requested_name: Option<&str>) -> bool {
+    let has_release_tag = image.tags.iter().any(|tag| is_release_name(tag, image));
+
+    if let Some(name) = requested_name {
+        return !(is_published(name) || has_release_tag || is_release_name(name, image));
     }
-    let is_listed =
-        named.is_some_and(|name| Published::load().is_ok_and(|published| published.lists(name)));
-    !is_listed
-        && !image
-            .tags
-            .iter()
-            .map(String::as_str)
-            .chain(named)
-            .any(|name| is_release_name(name, image))
+
+    // without our labels, joinder has chosen one of kind's images, which has no tag if it was pulled by its digest
+    let has_our_labels =
+        image.labels.contains_key(label::IMAGE) || image.labels.contains_key(label::KUBERNETES);
+    has_our_labels && !has_release_tag
+}
+
+fn is_published(name: &str) -> bool {
+    Published::load().is_ok_and(|published| published.contains(name))
 }
 
 fn is_release_name(name: &str, image: &Image) -> bool {
-    let without_digest = name.split('@').next().unwrap_or(name);
+    let has_digest = name.contains('@');
     let (registry_and_owner, repository_and_tag) =
-        without_digest.rsplit_once('/').unwrap_or_default();
+        without_digest(name).rsplit_once('/').unwrap_or_default();
     let owner = registry_and_owner.rsplit('/').next().unwrap_or_default();
     let (repository, tag) = repository_and_tag
         .split_once(':')
         .unwrap_or((repository_and_tag, ""));
 
-    let label = |key: &str| image.labels.get(key).map_or("", String::as_str);
     match (owner, repository) {
-        ("kindest", "node") => tag.is_empty() && without_digest != name || is_release_version(tag),
-        ("joinder", "node") => {
-            is_release_version(label(KUBERNETES))
-                && tag == format!("{}-etcd{}", label(KUBERNETES), label(ETCD))
+        ("kindest", "node") => (tag.is_empty() && has_digest) || is_release_version(tag),
+        ("joinder", "node") => is_default_tag_of_release(tag, image),
+        ("joinder", "release") => {
+            let kubernetes = tag
+                .split_once("-etcd")
+                .map_or(tag, |(kubernetes, _etcd)| kubernetes);
+            is_release_version(kubernetes)
         }
-        ("joinder", "release") => is_release_version(
-            tag.split_once("-etcd")
-                .map_or(tag, |(kubernetes, _)| kubernetes),
-        ),
         ("joinder", "etcd" | "release-etcd") => is_release_version(tag),
         _ => false,
     }
+}
+
+/// Whether the image holds a release, and `joinder build node-image` would give it this tag.
+fn is_default_tag_of_release(tag: &str, image: &Image) -> bool {
+    let kubernetes = image
+        .labels
+        .get(label::KUBERNETES)
+        .map_or("", String::as_str);
+    let etcd = image.labels.get(label::ETCD).map_or("", String::as_str);
+    is_release_version(kubernetes) && tag == format!("{kubernetes}-etcd{etcd}")
 }
 
 /// `v1.36.3` or `v1.38.0-rc.0`. Builds from a checkout have a commit or `dirty` in their version.
@@ -55,20 +62,26 @@ fn is_release_version(version: &str) -> bool {
     let Ok(version) = semver::Version::parse(version.trim_start_matches('v')) else {
         return false;
     };
-    let is_numbered = |(stage, number): (&str, &str)| {
-        ["alpha", "beta", "rc"].contains(&stage) && number.parse::<u32>().is_ok()
-    };
-    version.build.is_empty()
-        && (version.pre.is_empty() || version.pre.split_once('.').is_some_and(is_numbered))
+    version.build.is_empty() && (version.pre.is_empty() || is_official_prerelease(&version.pre))
+}
+
+fn is_official_prerelease(prerelease: &str) -> bool {
+    match prerelease.split_once('.') {
+        Some(("alpha" | "beta" | "rc", number)) => number.parse::<u32>().is_ok(),
+        _ => false,
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::label;
 
     fn built_by_joinder(tags: &[&str], kubernetes: &str) -> Image {
-        let labels = label::of([(IMAGE, "node"), (KUBERNETES, kubernetes), (ETCD, "3.6.16")]);
+        let labels = label::of([
+            (label::IMAGE, "node"),
+            (label::KUBERNETES, kubernetes),
+            (label::ETCD, "3.6.16"),
+        ]);
         Image {
             tags: tags.iter().map(|tag| (*tag).to_owned()).collect(),
             labels,
@@ -78,7 +91,7 @@ mod tests {
 
     #[test]
     fn an_image_is_a_release_only_under_the_name_of_one() {
-        for (tags, kubernetes, is_own) in [
+        for (tags, kubernetes, is_custom) in [
             (&["joinder/node:v1.36.3-etcd3.6.16"][..], "v1.36.3", false),
             (
                 &["mirror.example:5000/joinder/node:v1.38.0-rc.0-etcd3.6.16"],
@@ -106,20 +119,14 @@ mod tests {
             ),
         ] {
             let image = built_by_joinder(tags, kubernetes);
-            assert_eq!(
-                [
-                    is_own_build(&image, Some(tags[0])),
-                    is_own_build(&image, None)
-                ],
-                [is_own; 2],
-                "{tags:?}"
-            );
+            assert_eq!(is_own_build(&image, Some(tags[0])), is_custom, "{tags:?}");
+            assert_eq!(is_own_build(&image, None), is_custom, "{tags:?}");
         }
     }
 
     #[test]
     fn kind_publishes_releases_and_names_local_builds_latest() {
-        for (name, is_own) in [
+        for (name, is_custom) in [
             (None, false),
             (Some("kindest/node:v1.36.4"), false),
             (Some("docker.io/kindest/node:v1.36.4@sha256:00"), false),
@@ -127,7 +134,7 @@ mod tests {
             (Some("kindest/node:latest"), true),
             (Some("kindest/node"), true),
         ] {
-            assert_eq!(is_own_build(&Image::default(), name), is_own, "{name:?}");
+            assert_eq!(is_own_build(&Image::default(), name), is_custom, "{name:?}");
         }
     }
 }

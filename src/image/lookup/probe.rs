@@ -1,25 +1,23 @@
-//! Finds out which versions a node image has, and whether nodes can be made of it. joinder's own images say so in labels; others are asked
-//! in a short-lived container.
+//! Finds out which versions a node image has, and whether nodes can be made of it. Images that joinder has built say so in labels; others
+//! are asked in a short-lived container.
 
 use std::path::Path;
 
 use super::local_images::reference;
-use crate::engine::api::only_file;
-use crate::engine::label::{ETCD, KUBERNETES};
-use crate::engine::{ContainerSpec, Fault, Image, Runtime};
-use crate::image::build::host::Task;
-use crate::image::build::{containers, host};
-use crate::image::error::{Doing, ImageError, OnPath};
+use crate::engine::archive::only_file;
+use crate::engine::{ContainerSpec, Fault, Image, Runtime, label};
+use crate::image::container::exec::run_in_container;
+use crate::image::container::temporary::{random_id, temporary_labels};
+use crate::image::error::{EngineContext, ImageError, PathContext};
+use crate::image::host::kubeadm::etcd_in_image_list;
 use crate::image::version::Version;
-use crate::sys::random;
 use crate::sys::shell::quoted;
-use crate::sys::stop::Stop;
 
 const VERSION_FILE: &str = "/kind/version";
 
 /// Prints `missing PROGRAM` for each program that nodes need and lack, then the images that kubeadm uses for the version `$1`.
 /// kind's images have `nft` since kind 0.23.
-const SCRIPT: &str = r#"for program in /usr/local/bin/entrypoint bash systemctl containerd ctr crictl ip nft kubeadm kubelet kubectl; do
+const PROBE_SCRIPT: &str = r#"for program in /usr/local/bin/entrypoint bash systemctl containerd ctr crictl ip nft kubeadm kubelet kubectl; do
   command -v "$program" >/dev/null || echo "missing $program"
 done
 kubeadm config images list --kubernetes-version "$1" 2>/dev/null"#;
@@ -38,72 +36,72 @@ pub struct NodeVersions {
 /// # Errors
 /// [`ImageError::Unusable`] if nodes cannot be made of it.
 pub async fn node_versions(
-    runtime: &dyn Runtime,
+    engine: &dyn Runtime,
     image: &Image,
 ) -> Result<NodeVersions, ImageError> {
-    let labelled_etcd = image
-        .labels
-        .get(ETCD)
-        .and_then(|version| Version::etcd(version).ok());
-    match (image.labels.get(KUBERNETES), labelled_etcd) {
-        (Some(kubernetes), Some(etcd)) => Ok(NodeVersions {
-            kubernetes: kubernetes.clone(),
-            etcd: Some(etcd),
-        }),
-        _ => kubeadms_versions(runtime, image).await,
+    match versions_in_labels(image) {
+        Some(versions) => Ok(versions),
+        None => probe_versions(engine, image).await,
     }
 }
 
-/// The image's version of Kubernetes, and the version of etcd that its kubeadm installs unless it is told another one.
-pub(crate) async fn kubeadms_versions(
-    runtime: &dyn Runtime,
+fn versions_in_labels(image: &Image) -> Option<NodeVersions> {
+    let kubernetes = image.labels.get(label::KUBERNETES)?.clone();
+    let etcd = Version::try_parse(image.labels.get(label::ETCD)?)?;
+    Some(NodeVersions {
+        kubernetes,
+        etcd: Some(etcd),
+    })
+}
+
+/// The image's version of Kubernetes, and the version of etcd that its kubeadm installs by default.
+pub(crate) async fn probe_versions(
+    engine: &dyn Runtime,
     image: &Image,
 ) -> Result<NodeVersions, ImageError> {
-    let op = "read the versions of an image";
     let container = ContainerSpec {
-        name: format!(
-            "joinder-version-{}",
-            random::word(8).on("read", Path::new("/dev/urandom"))?
-        ),
+        name: format!("joinder-version-{}", random_id(8)?),
         image: reference(image).to_owned(),
-        labels: containers::labels(),
+        labels: temporary_labels(),
         entrypoint: vec!["sleep".to_owned(), "600".to_owned()],
         ..ContainerSpec::default()
     };
 
-    runtime.create(&container).await.doing(op)?;
-    let versions = ask_container(runtime, &container).await;
-    runtime.remove(&container.name).await.doing(op)?;
+    let action = "read the versions of an image";
+    engine.create(&container).await.engine_context(action)?;
+    let versions = probe_container(engine, &container).await;
+    engine
+        .remove(&container.name)
+        .await
+        .engine_context(action)?;
     versions
 }
 
-async fn ask_container(
-    runtime: &dyn Runtime,
+async fn probe_container(
+    engine: &dyn Runtime,
     container: &ContainerSpec,
 ) -> Result<NodeVersions, ImageError> {
     // before the start, because an image that is no node image may not even have `sleep`
-    let kubernetes = read_version_file(runtime, container).await?;
+    let kubernetes = read_version_file(engine, container).await?.tagged();
 
-    let op = "ask an image's kubeadm for its images";
-    runtime.start(&container.name).await.doing(op)?;
-    let (_, output) = containers::exec(
-        runtime,
-        &container.name,
-        &["sh", "-c", SCRIPT, "sh", &kubernetes],
-    )
-    .await
-    .doing(op)?;
+    let action = "ask an image's kubeadm for its images";
+    engine.start(&container.name).await.engine_context(action)?;
+    let argv = ["sh", "-c", PROBE_SCRIPT, "sh", &kubernetes];
+    let probe = run_in_container(engine, &container.name, &argv)
+        .await
+        .engine_context(action)?;
 
-    let missing: Vec<&str> = output
+    let missing_programs: Vec<&str> = probe
+        .output
         .lines()
         .filter_map(|line| line.strip_prefix("missing "))
         .collect();
-    if !missing.is_empty() {
+    if !missing_programs.is_empty() {
         return Err(ImageError::Unusable {
-            why: format!(
+            reason: format!(
                 "nodes cannot be made of {}: it has no {}",
                 container.image,
-                missing.join(", no ")
+                missing_programs.join(", no ")
             ),
             hint: format!(
                 "put its release into a current image: joinder build node-image-variant --with-init-artifacts {} --image NAME",
@@ -111,21 +109,22 @@ async fn ask_container(
             ),
         });
     }
+
     Ok(NodeVersions {
         kubernetes,
-        etcd: etcd_in_image_list(&output),
+        etcd: etcd_in_image_list(&probe.output),
     })
 }
 
 async fn read_version_file(
-    runtime: &dyn Runtime,
+    engine: &dyn Runtime,
     container: &ContainerSpec,
-) -> Result<String, ImageError> {
+) -> Result<Version, ImageError> {
     let mut tar = Vec::new();
-    match runtime.get(&container.name, VERSION_FILE, &mut tar).await {
+    match engine.get(&container.name, VERSION_FILE, &mut tar).await {
         Err(error) if error.is(Fault::NotFound) => {
             return Err(ImageError::Unusable {
-                why: format!(
+                reason: format!(
                     "{} is not a node image: it has no file {VERSION_FILE}",
                     container.image
                 ),
@@ -133,44 +132,16 @@ async fn read_version_file(
                     .to_owned(),
             });
         }
-        read => read.doing("read the Kubernetes version of an image")?,
+        result => result.engine_context("read the Kubernetes version of an image")?,
     }
 
-    let file = only_file(&tar).on("read", Path::new(VERSION_FILE))?;
-    let text = String::from_utf8_lossy(&file);
-    Ok(Version::parse(
+    let contents = only_file(&tar).path_context("read", Path::new(VERSION_FILE))?;
+    let text = String::from_utf8_lossy(&contents);
+    Version::parse(
         "the version in the image's /kind/version,",
         text.trim(),
         "v1.36.4",
-    )?
-    .tagged())
-}
-
-/// The version of etcd that a kubeadm on this machine installs with a version of Kubernetes.
-pub(crate) async fn etcd_of_kubeadm(
-    kubeadm: &Path,
-    kubernetes: &str,
-    stop: &Stop,
-) -> Result<Option<Version>, ImageError> {
-    let argv = [
-        &kubeadm.display().to_string(),
-        "config",
-        "images",
-        "list",
-        "--kubernetes-version",
-        kubernetes,
-    ];
-    let list = host::run(&Task::new("ask kubeadm for its images", &argv), stop).await?;
-    Ok(etcd_in_image_list(&list))
-}
-
-/// The version of etcd in the output of `kubeadm config images list`. Tags end in `-0`, the revision of the image.
-fn etcd_in_image_list(list: &str) -> Option<Version> {
-    let tag = list
-        .lines()
-        .find_map(|line| line.trim().split_once("/etcd:"))?
-        .1;
-    Version::etcd(tag.strip_suffix("-0")?).ok()
+    )
 }
 
 #[cfg(test)]
@@ -179,69 +150,62 @@ mod tests {
 
     use super::*;
     use crate::engine::fake::{FakeEngine, Prints};
-    use crate::engine::label::{self, Labels};
+    use crate::engine::label::Labels;
 
-    async fn versions(
+    async fn versions_of_image(
         labels: Labels,
         version_file: Option<&str>,
-        output: &'static str,
-    ) -> Result<NodeVersions, String> {
-        let engine = FakeEngine::new(Arc::new(Prints(output)));
-        engine.add_image(
-            "a:1",
-            labels,
-            version_file.map(|text| (VERSION_FILE.to_owned(), text.into())),
-        );
-        let image = engine.image("a:1").await.expect("asked").expect("there");
+        probe_output: &'static str,
+    ) -> Result<NodeVersions, ImageError> {
+        let engine = FakeEngine::new(Arc::new(Prints(probe_output)));
+        let files = version_file.map(|text| (VERSION_FILE.to_owned(), text.into()));
+        engine.add_image("a:1", labels, files);
+        let image = engine.image("a:1").await.unwrap().unwrap();
 
-        let versions = node_versions(&engine, &image)
-            .await
-            .map_err(|error| error.to_string());
+        let versions = node_versions(&engine, &image).await;
+
         assert!(engine.holds(&[]).is_empty(), "the container is removed");
         versions
     }
 
     #[tokio::test]
     async fn kinds_image_has_the_etcd_that_its_kubeadm_names() {
-        let found = versions(
-            Labels::new(),
-            Some("v1.36.4\n"),
-            "r.example/pause:3.10.2\nr.example/etcd:3.6.8-0\n",
-        )
-        .await;
-        assert_eq!(
-            found,
-            Ok(NodeVersions {
-                kubernetes: "v1.36.4".into(),
-                etcd: Version::etcd("3.6.8").ok()
-            })
-        );
+        let image_list = "r.example/pause:3.10.2\nr.example/etcd:3.6.8-0\n";
+
+        let versions = versions_of_image(Labels::new(), Some("v1.36.4\n"), image_list).await;
+
+        let expected = NodeVersions {
+            kubernetes: "v1.36.4".into(),
+            etcd: Version::etcd("3.6.8").ok(),
+        };
+        assert_eq!(versions.unwrap(), expected);
     }
 
     #[tokio::test]
     async fn labels_win_over_kubeadms_choice() {
-        let labels = label::of([(KUBERNETES, "v1.36.3"), (ETCD, "3.6.16")]);
-        let found = versions(labels, Some("v1.36.3"), "r.example/etcd:3.6.8-0\n").await;
-        assert_eq!(found.expect("read").etcd, Version::etcd("3.6.16").ok());
+        let labels = label::of([(label::KUBERNETES, "v1.36.3"), (label::ETCD, "3.6.16")]);
+
+        let versions = versions_of_image(labels, Some("v1.36.3"), "r.example/etcd:3.6.8-0\n").await;
+
+        assert_eq!(versions.unwrap().etcd, Version::etcd("3.6.16").ok());
     }
 
     #[tokio::test]
     async fn an_image_that_cannot_work_is_refused_with_the_fix() {
-        let error = versions(Labels::new(), None, "")
-            .await
-            .expect_err("no node image");
+        let no_node_image = versions_of_image(Labels::new(), None, "").await;
+        let error = no_node_image.unwrap_err().to_string();
         assert!(
             error.starts_with("a:1 is not a node image: it has no file /kind/version\nhint: "),
             "{error}"
         );
 
-        let error = versions(
+        let too_old = versions_of_image(
             Labels::new(),
             Some("v1.29.2"),
             "missing crictl\nmissing nft\n",
         )
-        .await
-        .expect_err("too old");
+        .await;
+        let error = too_old.unwrap_err().to_string();
         assert!(
             error.starts_with("nodes cannot be made of a:1: it has no crictl, no nft\nhint: "),
             "{error}"

@@ -4,19 +4,18 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::published::without_digest;
 use crate::engine::{Fault, Image, Pulling, Runtime, RuntimeError};
-use crate::image::build::containers::Say;
-use crate::image::build::host;
-use crate::image::error::{Doing, ImageError};
-use crate::sys::stop::Stop;
+use crate::image::error::{EngineContext, ImageError};
+use crate::image::host;
+use crate::image::name::without_digest;
+use crate::image::session::Session;
 use crate::sys::wait::pause;
 
-/// Pauses between attempts to pull an image.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+const BYTES_PER_MEGABYTE: u64 = 1_000_000;
 /// Parts of answers that will be the same a moment later.
-const LASTING_REFUSALS: [&str; 6] = [
+const PERMANENT_REFUSALS: [&str; 6] = [
     "not found",
     "no such host",
     "unauthorized",
@@ -28,34 +27,34 @@ const LASTING_REFUSALS: [&str; 6] = [
 /// The image of this name or id.
 ///
 /// # Errors
-/// [`ImageError::Source`] with the registry's answer; [`ImageError::Stopped`]; [`ImageError::Engine`].
-pub(crate) async fn get(
-    runtime: &dyn Runtime,
-    name: &str,
-    stop: &Stop,
-    say: &Say<'_>,
-) -> Result<Image, ImageError> {
-    if let Some(image) = existing(runtime, name).await? {
+/// [`ImageError::Pull`] with the registry's answer; [`ImageError::Stopped`]; [`ImageError::Engine`].
+pub(crate) async fn pull_if_missing(session: Session<'_>, name: &str) -> Result<Image, ImageError> {
+    if let Some(image) = find_image(session.engine, name).await? {
         return Ok(image);
     }
 
-    pull(runtime, name, stop, say).await?;
-    existing(runtime, name)
-        .await?
-        .ok_or_else(|| ImageError::Source {
-            what: name.to_owned(),
-            why: "the engine reported success, but does not have the image".into(),
-        })
+    pull_with_retries(session, name).await?;
+
+    let image = find_image(session.engine, name).await?;
+    image.ok_or_else(|| ImageError::Pull {
+        image: name.to_owned(),
+        reason: "the engine reported success, but does not have the image".into(),
+    })
 }
 
-/// An image by name or id, if the engine has it. An image that was pulled by digest has no name of its own, so it gets this one.
-pub(crate) async fn existing(
-    runtime: &dyn Runtime,
+/// An image by name or id, if the engine has it. An image that was pulled by digest has no tag, so it gets this name.
+pub(crate) async fn find_image(
+    engine: &dyn Runtime,
     name: &str,
 ) -> Result<Option<Image>, ImageError> {
-    let Some(mut image) = runtime.image(name).await.doing("look for an image")? else {
+    let image = engine
+        .image(name)
+        .await
+        .engine_context("look for an image")?;
+    let Some(mut image) = image else {
         return Ok(None);
     };
+
     if image.tags.is_empty() {
         image.tags.push(name.to_owned());
     }
@@ -63,7 +62,7 @@ pub(crate) async fn existing(
     Ok(Some(image))
 }
 
-/// joinder copies itself into nodes, so they need its own architecture.
+/// joinder copies itself into nodes, so they need the same architecture.
 fn check_architecture(image: &Image, name: &str) -> Result<(), ImageError> {
     let local = host::arch();
     if image.arch.is_empty() || image.arch == local {
@@ -71,7 +70,7 @@ fn check_architecture(image: &Image, name: &str) -> Result<(), ImageError> {
     }
 
     Err(ImageError::Unusable {
-        why: format!(
+        reason: format!(
             "{name} is an image for {}, but joinder runs on {local}",
             image.arch
         ),
@@ -79,66 +78,63 @@ fn check_architecture(image: &Image, name: &str) -> Result<(), ImageError> {
     })
 }
 
-/// Pulls an image, and tries again after an error that may pass.
-async fn pull(
-    runtime: &dyn Runtime,
-    name: &str,
-    stop: &Stop,
-    say: &Say<'_>,
-) -> Result<(), ImageError> {
-    say(&format!("pulling {name}"));
-    let mut pauses = RETRY_PAUSES.iter();
+async fn pull_with_retries(session: Session<'_>, name: &str) -> Result<(), ImageError> {
+    session.report(&format!("pulling {name}"));
+    let soft_stop = &session.stop.soft;
+    let mut pauses = RETRY_PAUSES.into_iter();
+
     loop {
         // the engine ends a pull when the caller's connection closes
-        let pulled = tokio::select! {
+        let result = tokio::select! {
             biased;
-            () = stop.soft.cancelled() => return Err(ImageError::Stopped { stage: format!("pull {name}") }),
-            pulled = pull_with_progress(runtime, name, say) => pulled,
+            () = soft_stop.cancelled() => return Err(ImageError::stopped(format!("pull {name}"))),
+            result = pull_with_progress(session, name) => result,
         };
-        let Err(error) = pulled else { return Ok(()) };
+        let Err(error) = result else {
+            return Ok(());
+        };
 
         match pauses.next() {
-            // a stop ends the pause, and then the next attempt
-            Some(time) if may_pass(&error) => {
-                drop(pause("the next attempt to pull", *time, &stop.soft).await)
+            Some(duration) if is_transient(&error) => {
+                // a stop ends the pause, and then the next attempt
+                let _ = pause("the next attempt to pull", duration, soft_stop).await;
             }
             _ => {
-                return Err(ImageError::Source {
-                    what: name.to_owned(),
-                    why: error.said,
+                return Err(ImageError::Pull {
+                    image: name.to_owned(),
+                    reason: error.said,
                 });
             }
         }
     }
 }
 
-async fn pull_with_progress(
-    runtime: &dyn Runtime,
-    name: &str,
-    say: &Say<'_>,
-) -> Result<(), RuntimeError> {
+async fn pull_with_progress(session: Session<'_>, name: &str) -> Result<(), RuntimeError> {
     let mut last_report = Instant::now();
-    let short_name = without_digest(name);
-    runtime
-        .pull(name, &mut |progress: Pulling| {
+    session
+        .engine
+        .pull(name, &mut |progress| {
             if last_report.elapsed() >= PROGRESS_INTERVAL {
                 last_report = Instant::now();
-                let action = progress.doing.to_lowercase();
-                say(&format!(
-                    "pulling {short_name}: {action} {} of {} MB",
-                    progress.done / 1_000_000,
-                    progress.total / 1_000_000
-                ));
+                session.report(&describe_progress(name, &progress));
             }
         })
         .await
 }
 
-fn may_pass(error: &RuntimeError) -> bool {
-    let is_lasting = LASTING_REFUSALS
+fn describe_progress(name: &str, progress: &Pulling) -> String {
+    let name = without_digest(name);
+    let status = progress.doing.to_lowercase();
+    let done = progress.done / BYTES_PER_MEGABYTE;
+    let total = progress.total / BYTES_PER_MEGABYTE;
+    format!("pulling {name}: {status} {done} of {total} MB")
+}
+
+fn is_transient(error: &RuntimeError) -> bool {
+    let is_permanent_refusal = PERMANENT_REFUSALS
         .iter()
-        .any(|text| error.said.contains(text));
-    !is_lasting && ![Fault::NotFound, Fault::Late].contains(&error.fault)
+        .any(|phrase| error.said.contains(phrase));
+    !is_permanent_refusal && !matches!(error.fault, Fault::NotFound | Fault::Late)
 }
 
 #[cfg(test)]
@@ -148,20 +144,28 @@ mod tests {
     use super::*;
     use crate::engine::fake::{FakeEngine, Way, When};
     use crate::engine::label::Labels;
+    use crate::sys::stop::Stop;
 
-    #[test]
-    fn an_image_for_another_processor_is_refused() {
-        let image = |arch: &str| Image {
+    fn image_for(arch: &str) -> Image {
+        Image {
             id: "sha256:0".into(),
             arch: arch.into(),
             ..Image::default()
-        };
-        assert!(
-            check_architecture(&image(host::arch()), "a:1").is_ok()
-                && check_architecture(&image(""), "a:1").is_ok()
-        );
-        let error = check_architecture(&image("s390x"), "a:1")
-            .expect_err("another")
+        }
+    }
+
+    fn pull_count(engine: &FakeEngine) -> usize {
+        let calls = engine.calls();
+        calls.iter().filter(|call| call.op == "pull image").count()
+    }
+
+    #[test]
+    fn an_image_for_another_processor_is_refused() {
+        assert!(check_architecture(&image_for(host::arch()), "a:1").is_ok());
+        assert!(check_architecture(&image_for(""), "a:1").is_ok());
+
+        let error = check_architecture(&image_for("s390x"), "a:1")
+            .unwrap_err()
             .to_string();
         assert!(
             error.starts_with("a:1 is an image for s390x, but joinder runs on "),
@@ -170,48 +174,48 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_registry_without_the_image_is_asked_once_and_other_errors_are_tried_again() {
+    async fn a_registry_without_the_image_is_asked_once_and_other_errors_are_retried() {
         let engine = FakeEngine::new(Arc::new(()));
-        let pulls = |engine: &FakeEngine| {
-            engine
-                .calls()
-                .iter()
-                .filter(|call| call.op == "pull image")
-                .count()
+        let session = Session {
+            engine: &engine,
+            stop: &Stop::new(),
+            on_progress: &|_| {},
         };
-        let error = get(&engine, "r/pause:9", &Stop::new(), &|_| {})
-            .await
-            .expect_err("nowhere")
-            .to_string();
+
+        let error = pull_if_missing(session, "r/pause:9").await.unwrap_err();
         assert_eq!(
-            error,
+            error.to_string(),
             "cannot get r/pause:9: manifest for r/pause:9 not found"
         );
-        assert_eq!(pulls(&engine), 1);
-        for nth in 4..=6 {
-            engine.disturb(When::Nth(nth), Way::Refuse(Fault::Other));
+        assert_eq!(pull_count(&engine), 1);
+
+        for call_number in 4..=6 {
+            engine.disturb(When::Nth(call_number), Way::Refuse(Fault::Other));
         }
-        get(&engine, "r/pause:9", &Stop::new(), &|_| {})
-            .await
-            .expect_err("never");
-        assert_eq!(pulls(&engine), 4, "three more");
+        pull_if_missing(session, "r/pause:9").await.unwrap_err();
+        assert_eq!(pull_count(&engine), 4, "three more");
+
         engine.add_image("r/pause:9", Labels::new(), []);
-        get(&engine, "r/pause:9", &Stop::new(), &|_| {})
-            .await
-            .expect("there");
-        assert_eq!(pulls(&engine), 4, "an existing image is not pulled");
+        pull_if_missing(session, "r/pause:9").await.unwrap();
+        assert_eq!(pull_count(&engine), 4, "an existing image is not pulled");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_stop_ends_a_pull_that_hangs() {
-        let (engine, stop) = (FakeEngine::new(Arc::new(())), Stop::new());
+        let engine = FakeEngine::new(Arc::new(()));
         engine.disturb(When::Nth(2), Way::Hang);
-        let pull = get(&engine, "kindest/node:v1.36.3", &stop, &|_| {});
+        let session = Session {
+            engine: &engine,
+            stop: &Stop::new(),
+            on_progress: &|_| {},
+        };
+
         let ctrl_c = async {
             tokio::time::sleep(Duration::from_mins(1)).await;
-            stop.soft.cancel();
+            session.stop.soft.cancel();
         };
-        let (pulled, ()) = tokio::join!(pull, ctrl_c);
-        assert!(pulled.is_err_and(|error| error.is_stop()));
+        let (result, ()) = tokio::join!(pull_if_missing(session, "kindest/node:v1.36.3"), ctrl_c);
+
+        assert!(result.unwrap_err().is_stop());
     }
 }

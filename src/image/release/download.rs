@@ -1,7 +1,6 @@
-//! Gets the files of a Kubernetes release from any supported source, including node images, and verifies their checksums. A file is stored
-//! completely or not at all.
+//! Downloads or copies located files into a folder, and verifies their checksums. A file is stored completely or not at all.
 
-use std::collections::BTreeMap;
+use std::fmt;
 use std::fs::{File, Permissions};
 use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::PermissionsExt;
@@ -9,464 +8,519 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tempfile::NamedTempFile;
+use tokio::task::spawn_blocking;
 
-use super::checksum::{KINDS, Kind, Sum, hex};
-use super::http::{self, HttpError};
-use super::source::{BINARIES, Located, Origin, Place, What, hint, locate};
-use crate::engine::{Archive, ContainerSpec, Runtime};
-use crate::image::build::containers;
-use crate::image::build::containers::{Build, Leftovers, Say, WORK, with_left};
-use crate::image::build::local_binaries::{KUBERNETES, look};
-use crate::image::build::rootfs::blocking;
-use crate::image::error::{Doing, ImageError, OnPath};
-use crate::image::lookup::local_images;
-use crate::image::version::Version;
+use super::error::{ReleaseError, file_error};
+use super::http::{self, HttpError, without_credentials};
+use super::layout::{Location, mirror_hint};
+use super::locate::LocatedFiles;
+use super::source::{FilePaths, VERSION_FILE};
+use crate::image::checksum::{Algorithm, Checksum, hex_digest};
+use crate::image::error::{ImageError, PathContext, check_not_stopped};
+use crate::image::host::binaries::KUBERNETES_BINARIES;
+use crate::image::session::OnProgress;
 use crate::sys::file::{open_regular, write_atomic};
 use crate::sys::stop::Stop;
 use crate::sys::wait::pause;
 
-/// Pauses between attempts after temporary errors. A status such as 404 is not retried.
-const PAUSES: [Duration; 3] = [
+/// Pauses between attempts after transient errors. A status such as 404 is not retried.
+pub(super) const RETRY_PAUSES: [Duration; 3] = [
     Duration::from_millis(500),
     Duration::from_secs(1),
     Duration::from_secs(2),
 ];
-/// Larger files are not checksums.
-const LONGEST: u64 = 4096;
+const MAX_CHECKSUM_FILE_BYTES: u64 = 4096;
 
-/// What to do with local files.
+/// What to do with files that are on this machine already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Keep {
-    /// Copy them.
-    Copies,
-    /// Use them where they are.
-    Places,
+pub(crate) enum LocalFiles {
+    Copy,
+    UseInPlace,
 }
 
-/// Paths of files by name.
-pub(crate) type Files = BTreeMap<String, PathBuf>;
-
-/// Where files are stored, and what may be used to get them.
-pub(crate) struct Fetch<'a> {
-    pub(crate) dir: &'a Path,
-    /// Whether local files are copied.
-    pub(crate) keep: Keep,
-    /// Only needed for node images.
-    pub(crate) engine: Option<&'a dyn Runtime>,
-    pub(crate) stop: &'a Stop,
-    pub(crate) say: &'a Say<'a>,
+/// How a file was checked.
+#[derive(Clone, Copy, Debug)]
+enum Verification {
+    NoChecksum,
+    Verified(Algorithm),
+    /// The destination had the right contents, so nothing was downloaded.
+    AlreadyPresent(Algorithm),
 }
 
-/// `get build-artifacts`: puts files into an existing folder. Each file is written atomically, after its published checksum was verified.
-///
-/// # Errors
-/// [`ImageError::Source`]; files that were already finished stay.
-pub async fn get_artifacts(
-    origin: &Origin,
-    what: What,
-    to: &Path,
-    engine: Option<&dyn Runtime>,
-    stop: &Stop,
-    say: &Say<'_>,
-) -> Result<(), ImageError> {
-    if !to.is_dir() {
-        return Err(ImageError::Source {
-            what: origin.to_string(),
-            why: format!(
-                "the folder {} does not exist; create it first",
-                to.display()
-            ),
-        });
-    }
-    Fetch {
-        dir: to,
-        keep: Keep::Copies,
-        engine,
-        stop,
-        say,
-    }
-    .files(origin, what, "")
-    .await
-    .map(drop)
-}
-
-/// Puts the programs of a released version into `dir/bin`, which saves compiling them.
-pub(crate) async fn programs(
-    version: &Version,
-    dir: &Path,
-    stop: &Stop,
-    say: &Say<'_>,
-) -> Result<(), ImageError> {
-    let origin = Origin::Layout(format!("release/{}", version.tagged()));
-    Fetch {
-        dir,
-        keep: Keep::Copies,
-        engine: None,
-        stop,
-        say,
-    }
-    .files(&origin, What::Programs, "bin")
-    .await?;
-    let found = look(&KUBERNETES, &dir.join("bin"))?;
-    if found.version == *version {
-        return Ok(());
-    }
-    Err(ImageError::Source {
-        what: origin.to_string(),
-        why: format!("its programs are of {}", found.version.tagged()),
-    })
-}
-
-impl Fetch<'_> {
-    /// Puts files into the folder `name`. Their version is only known if all files are requested.
-    pub(crate) async fn files(
-        &self,
-        origin: &Origin,
-        what: What,
-        name: &str,
-    ) -> Result<(Option<String>, Files), ImageError> {
-        let dir = self.dir.join(name);
-        std::fs::create_dir_all(&dir).on("make the folder", &dir)?;
-        if let Origin::Image(image) = origin {
-            return self.take(image, what, &dir).await;
+impl fmt::Display for Verification {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoChecksum => f.write_str("no checksum available"),
+            Self::Verified(algorithm) => write!(f, "{algorithm} verified"),
+            Self::AlreadyPresent(algorithm) => write!(f, "there already, {algorithm} verified"),
         }
-        let located = tokio::select! {
-            biased;
-            () = self.stop.soft.cancelled() => return Err(ImageError::Stopped { stage: format!("find {origin}") }),
-            located = locate(origin, what) => located?,
-        };
-        let files = bring_with(&located, &dir, self.keep, &PAUSES, self.stop, self.say).await?;
-        Ok((located.version, files))
     }
+}
 
-    /// All files of a release.
-    pub(crate) async fn release(
-        &self,
-        origin: &Origin,
-        name: &str,
-    ) -> Result<(String, Files), ImageError> {
-        let (version, files) = self.files(origin, What::All, name).await?;
-        let none = || ImageError::Source {
-            what: origin.to_string(),
-            why: "it has no version".into(),
-        };
-        Ok((version.ok_or_else(none)?, files))
-    }
+pub(super) struct Downloader<'a> {
+    pub(super) destination_dir: &'a Path,
+    pub(super) local_files: LocalFiles,
+    pub(super) retry_pauses: &'a [Duration],
+    pub(super) stop: &'a Stop,
+    pub(super) on_progress: &'a OnProgress<'a>,
+}
 
-    /// Extracts files from a node image: builds a derived image with the files in one folder, reads them, and removes it.
-    async fn take(
-        &self,
-        image: &str,
-        what: What,
-        dir: &Path,
-    ) -> Result<(Option<String>, Files), ImageError> {
-        let Some(runtime) = self.engine else {
-            return Err(ImageError::Source {
-                what: image.into(),
-                why: "it is an image, which needs a container engine".into(),
-            });
-        };
-        (self.say)(&format!("{image}: taking files out of it"));
-        let found = local_images::named(runtime, image, self.stop, self.say).await?;
-        let wanted = match what {
-            What::All => [&["version", "images"], &BINARIES[..]].concat(),
-            What::Images | What::Tars => vec!["images"],
-            _ => what.names(),
-        };
-        let build = Build::new(runtime, self.stop)?;
-        let (made, container) = (
-            format!("joinder/build:{}", build.word),
-            format!("joinder-files-{}", build.word),
-        );
-        let labels = containers::labels()
-            .iter()
-            .fold(String::new(), |text, (key, value)| {
-                text + " " + key + "=\"" + value + "\""
-            });
-        let dockerfile = format!(
-            "FROM {}\nLABEL {}{labels}\nCOPY work {WORK}\nRUN {WORK}/run take {}\n",
-            local_images::reference(&found),
-            build.label(),
-            wanted.join(" ")
-        );
-        build
-            .run(&made, &dockerfile, Archive::default(), self.say)
-            .await?;
-        let spec = ContainerSpec {
-            name: container.clone(),
-            image: made.clone(),
-            labels: containers::labels(),
-            ..ContainerSpec::default()
-        };
-        let out = format!("{WORK}/out");
-        let read = async {
-            runtime.create(&spec).await.doing("open an image")?;
-            let mut tar = tempfile::tempfile_in(dir).on("write to", dir)?;
-            let read = tokio::select! {
-                biased;
-                () = self.stop.soft.cancelled() => Err(ImageError::Stopped { stage: format!("take files out of {image}") }),
-                read = runtime.get(&container, &out, &mut tar) => read.doing("read files of an image"),
+impl Downloader<'_> {
+    pub(super) async fn store_all(&self, located: &LocatedFiles) -> Result<FilePaths, ImageError> {
+        let mut paths = FilePaths::new();
+        for file in &located.files {
+            let name = &file.name;
+            check_not_stopped(self.stop, &format!("get {name}"))?;
+
+            let path = match &file.location {
+                Location::Url(url) => self.store_remote_file(name, url).await?,
+                Location::Local(source) => self.store_local_file(name, source).await?,
             };
-            read.map(|()| tar)
-        };
-        let read = read.await;
-        let litter = Leftovers {
-            containers: vec![container],
-            images: vec![made],
-        };
-        let (tar, _) = with_left(read, litter.clear(runtime, self.stop).await)?;
-        let to = dir.to_owned();
-        let unpack = move || unpack(tar, what, &to).on("unpack files of an image to", &to);
-        let mut files = blocking(unpack).await?;
-        let version = files
-            .get("version")
-            .map(std::fs::read_to_string)
-            .transpose()
-            .on("read", dir)?;
-        if self.keep == Keep::Places {
-            files.remove("version");
+            paths.insert(name.clone(), path);
         }
-        Ok((version.map(|version| version.trim().to_owned()), files))
-    }
-}
 
-/// Unpacks the files of one folder into another.
-fn unpack(mut tar: File, what: What, dir: &Path) -> io::Result<Files> {
-    let mut files = Files::new();
-    tar.rewind()?;
-    for entry in tar::Archive::new(tar).entries()? {
-        let mut entry = entry?;
-        let name = entry
-            .path()?
-            .file_name()
-            .unwrap_or_default()
-            .to_string_lossy()
-            .into_owned();
-        // only images of the release itself, not other images
-        if entry.header().entry_type().is_file()
-            && (what != What::Images || name.starts_with("kube-"))
+        if let Some(version) = &located.version
+            && self.local_files == LocalFiles::Copy
         {
-            let file = tempfile::Builder::new()
-                .prefix(".joinder-")
-                .tempfile_in(dir)?
-                .into_temp_path();
-            entry.unpack(&file)?;
-            file.persist(dir.join(&name)).map_err(|e| e.error)?;
-            files.insert(name.clone(), dir.join(name));
+            let path = self.destination_dir.join(VERSION_FILE);
+            write_atomic(&path, version.tagged().as_bytes(), 0o644).path_context("write", &path)?;
         }
+        Ok(paths)
     }
-    Ok(files)
-}
 
-/// Stores the files in `to`; returns the path of each.
-async fn bring_with(
-    located: &Located,
-    to: &Path,
-    keep: Keep,
-    pauses: &[Duration],
-    stop: &Stop,
-    publish: &Say<'_>,
-) -> Result<Files, ImageError> {
-    let mut all = Files::new();
-    for (name, place) in &located.files {
-        let failed = |why: String| ImageError::Source {
-            what: name.clone(),
-            why,
+    async fn store_remote_file(&self, name: &str, url: &str) -> Result<PathBuf, ImageError> {
+        let destination = self.destination_dir.join(name);
+        let result = tokio::select! {
+            biased;
+            () = self.stop.soft.cancelled() => return Err(ImageError::stopped(format!("get {name}"))),
+            result = self.download_and_verify(url, &destination) => result,
         };
-        let stopped = || ImageError::Stopped {
-            stage: format!("get {name}"),
-        };
-        if stop.soft.is_cancelled() {
-            return Err(stopped());
-        }
-        let path = to.join(name);
-        let (from, sure) = match place {
-            Place::Url(url) => {
-                let sure = tokio::select! {
-                    biased;
-                    () = stop.soft.cancelled() => return Err(stopped()),
-                    fetched = fetch(name, url, &path, pauses, stop) => fetched.map_err(failed)?,
-                };
-                all.insert(name.clone(), path);
-                (http::shown(url), sure)
-            }
-            Place::Folder(from) => {
-                let (given, called, target) = (from.clone(), name.clone(), path.clone());
-                let checked = blocking(move || {
-                    Ok(local(
-                        &called,
-                        &given,
-                        (keep == Keep::Copies).then_some(&target),
-                    ))
-                })
-                .await?;
-                let checked = checked.map_err(failed)?;
-                all.insert(
-                    name.clone(),
-                    if keep == Keep::Copies {
-                        path
-                    } else {
-                        from.clone()
-                    },
-                );
-                (from.display().to_string(), checked)
-            }
-        };
-        publish(&format!("{name}: {from}, {sure}"));
+        let verification = result.map_err(|error| ImageError::release(name, error))?;
+
+        let url = without_credentials(url);
+        (self.on_progress)(&format!("{name}: {url}, {verification}"));
+        Ok(destination)
     }
-    if let (Some(version), Keep::Copies) = (&located.version, keep) {
-        let path = to.join("version");
-        write_atomic(&path, version.as_bytes(), 0o644).on("write", &path)?;
-    }
-    Ok(all)
-}
 
-/// The result of the verification, for display.
-fn sure(sum: Option<&Sum>) -> String {
-    sum.map_or_else(
-        || "no checksum available".to_owned(),
-        |sum| format!("{} verified", sum.kind.words()),
-    )
-}
+    async fn store_local_file(&self, name: &str, source: &Path) -> Result<PathBuf, ImageError> {
+        let destination = match self.local_files {
+            LocalFiles::Copy => self.destination_dir.join(name),
+            LocalFiles::UseInPlace => source.to_owned(),
+        };
 
-/// A temporary file next to `path`, which is deleted unless it is kept.
-fn beside(path: &Path) -> io::Result<NamedTempFile> {
-    tempfile::Builder::new()
-        .prefix(".joinder-")
-        .tempfile_in(path.parent().unwrap_or(Path::new(".")))
-}
-
-fn put(file: NamedTempFile, name: &str, path: &Path) -> io::Result<()> {
-    let mode = if KUBERNETES.needed.contains(&name) {
-        0o755
-    } else {
-        0o644
-    };
-    file.as_file()
-        .set_permissions(Permissions::from_mode(mode))?;
-    file.persist(path).map_err(|e| e.error)?;
-    Ok(())
-}
-
-/// Verifies a local file, and copies it if requested.
-fn local(name: &str, from: &Path, to: Option<&PathBuf>) -> Result<String, String> {
-    let shown = from.display();
-    let told = |e: io::Error| format!("{shown}: {e}");
-    let sums = KINDS.map(|kind| (kind, format!("{shown}{}", kind.ending())));
-    let sum = sums
-        .iter()
-        .find(|(_, path)| Path::new(path).exists())
-        .map(|(kind, path)| {
-            let text = open_regular(Path::new(path))
-                .and_then(|file| io::read_to_string(file.take(LONGEST)));
-            Sum::read(*kind, path, &text.map_err(|e| format!("{path}: {e}"))?)
+        let task = spawn_blocking({
+            let source = source.to_owned();
+            let destination = destination.clone();
+            move || verify_and_copy(&source, &destination)
         });
-    let sum = sum.transpose()?;
-    let mut file = open_regular(from).map_err(told)?;
-    if let Some(sum) = &sum {
-        sum.check(&shown.to_string(), &sum.kind.of(from).map_err(told)?)?;
-    }
-    // the destination may be the source folder itself
-    if let Some(to) = to.filter(|to| to.canonicalize().ok() != from.canonicalize().ok()) {
-        let mut copy = beside(to).map_err(|e| format!("{}: {e}", to.display()))?;
-        io::copy(&mut file, &mut copy)
-            .and_then(|_| put(copy, name, to))
-            .map_err(|e| format!("{}: {e}", to.display()))?;
-    }
-    Ok(sure(sum.as_ref()))
-}
+        let result = task.await.map_err(ImageError::Thread)?;
+        let verification = result.map_err(|error| ImageError::release(name, error))?;
 
-/// Downloads one file.
-async fn fetch(
-    name: &str,
-    url: &str,
-    path: &Path,
-    pauses: &[Duration],
-    stop: &Stop,
-) -> Result<String, String> {
-    let sum = published(url, pauses, stop).await?;
-    if let Some(sum) = sum.as_ref().filter(|_| path.is_file()) {
-        let (kind, there) = (sum.kind, path.to_owned());
-        let digest = tokio::task::spawn_blocking(move || kind.of(&there))
-            .await
-            .map_err(|e| e.to_string())?;
-        if digest.is_ok_and(|digest| sum.check(name, &digest).is_ok()) {
-            return Ok(format!("there already, {}", sure(Some(sum))));
-        }
+        (self.on_progress)(&format!("{name}: {}, {verification}", source.display()));
+        Ok(destination)
     }
-    let told = |e: io::Error| format!("{}: {e}", path.display());
-    let mut file = beside(path).map_err(told)?;
-    let kind = sum.as_ref().map_or(Kind::Sha256, |sum| sum.kind);
-    let mut tries = pauses.iter();
-    let digest = loop {
-        file.as_file()
-            .set_len(0)
-            .and_then(|()| file.rewind())
-            .map_err(told)?;
-        let mut hash = kind.hash();
-        let piece = |bytes: &[u8]| {
-            hash.update(bytes);
-            file.write_all(bytes)
+
+    async fn download_and_verify(
+        &self,
+        url: &str,
+        destination: &Path,
+    ) -> Result<Verification, ReleaseError> {
+        let checksum = self.download_checksum(url).await?;
+        if let Some(checksum) = &checksum
+            && has_checksum(destination, checksum).await?
+        {
+            return Ok(Verification::AlreadyPresent(checksum.algorithm));
+        }
+
+        let mut file = temporary_file_next_to(destination).map_err(file_error(destination))?;
+        let algorithm = checksum
+            .as_ref()
+            .map_or(Algorithm::Sha256, |checksum| checksum.algorithm);
+        let mut retries = self.retries();
+        let digest = loop {
+            truncate(file.as_file_mut()).map_err(file_error(destination))?;
+            match download_and_hash(url, &mut file, algorithm).await {
+                Ok(digest) => break digest,
+                Err(error) => retries.pause_or_give_up(error, url).await?,
+            }
         };
-        match http::download(url, piece).await {
-            Ok(()) => break hex(hash),
-            Err(e) => again(e, &mut tries, stop)
-                .await
-                .map_err(|e| because(&e, url))?,
-        }
-    };
-    if let Some(sum) = &sum {
-        sum.check(&http::shown(url), &digest)?;
-    }
-    put(file, name, path).map_err(told)?;
-    Ok(sure(sum.as_ref()))
-}
 
-/// The checksum published next to a file, if there is one.
-async fn published(url: &str, pauses: &[Duration], stop: &Stop) -> Result<Option<Sum>, String> {
-    for kind in KINDS {
-        let from = format!("{url}{}", kind.ending());
-        let mut tries = pauses.iter();
-        loop {
-            match http::get(&from).await {
-                Ok(text) => return Sum::read(kind, &http::shown(&from), &text).map(Some),
-                Err(HttpError::Refused { .. }) => break,
-                Err(e) => again(e, &mut tries, stop)
-                    .await
-                    .map_err(|e| because(&e, &from))?,
+        let verification = match checksum {
+            Some(checksum) => {
+                checksum.verify(&without_credentials(url), &digest)?;
+                Verification::Verified(algorithm)
+            }
+            None => Verification::NoChecksum,
+        };
+        move_into_place(file, destination).map_err(file_error(destination))?;
+        Ok(verification)
+    }
+
+    /// The checksum published next to a file, if there is one.
+    async fn download_checksum(&self, file_url: &str) -> Result<Option<Checksum>, ReleaseError> {
+        for algorithm in Algorithm::ALL {
+            let url = format!("{file_url}{}", algorithm.file_suffix());
+            if let Some(text) = self.download_optional_text(&url).await? {
+                let checksum = Checksum::parse(algorithm, &without_credentials(&url), &text)?;
+                return Ok(Some(checksum));
             }
         }
+        Ok(None)
+    }
+
+    /// `None` if the server does not have it.
+    async fn download_optional_text(&self, url: &str) -> Result<Option<String>, ReleaseError> {
+        let mut retries = self.retries();
+        loop {
+            match http::get_text(url).await {
+                Ok(text) => return Ok(Some(text)),
+                Err(error) if error.is_refusal() => return Ok(None),
+                Err(error) => retries.pause_or_give_up(error, url).await?,
+            }
+        }
+    }
+
+    fn retries(&self) -> Retries<'_> {
+        Retries {
+            remaining_pauses: self.retry_pauses.iter(),
+            stop: self.stop,
+        }
+    }
+}
+
+/// The attempts that are left for one request.
+struct Retries<'a> {
+    remaining_pauses: std::slice::Iter<'a, Duration>,
+    stop: &'a Stop,
+}
+
+impl Retries<'_> {
+    /// Waits before the next attempt, if one is left and can help.
+    async fn pause_or_give_up(&mut self, error: HttpError, url: &str) -> Result<(), ReleaseError> {
+        if error.is_transient()
+            && let Some(&duration) = self.remaining_pauses.next()
+        {
+            // after a stop, the caller drops this future too
+            let _ = pause("the next try", duration, &self.stop.soft).await;
+            return Ok(());
+        }
+
+        let hint = if error.is_connection_problem() {
+            mirror_hint(url)
+        } else {
+            String::new()
+        };
+        Err(ReleaseError::FileDownload {
+            source: error,
+            hint,
+        })
+    }
+}
+
+/// Returns the digest of what was written.
+async fn download_and_hash(
+    url: &str,
+    file: &mut NamedTempFile,
+    algorithm: Algorithm,
+) -> Result<String, HttpError> {
+    let mut hasher = algorithm.hasher();
+    http::download(url, |chunk| {
+        hasher.update(chunk);
+        file.write_all(chunk)
+    })
+    .await?;
+
+    Ok(hex_digest(hasher))
+}
+
+/// False also if the file is missing or cannot be read.
+async fn has_checksum(path: &Path, checksum: &Checksum) -> Result<bool, ReleaseError> {
+    if !path.is_file() {
+        return Ok(false);
+    }
+
+    let algorithm = checksum.algorithm;
+    let path = path.to_owned();
+    let digest = spawn_blocking(move || algorithm.hash_file(&path)).await?;
+    Ok(digest.is_ok_and(|digest| checksum.matches(&digest)))
+}
+
+/// Does not copy a file onto itself.
+fn verify_and_copy(source: &Path, destination: &Path) -> Result<Verification, ReleaseError> {
+    let checksum = read_local_checksum(source)?;
+    let mut file = open_regular(source).map_err(file_error(source))?;
+
+    let verification = match checksum {
+        Some(checksum) => {
+            let digest = checksum
+                .algorithm
+                .hash_file(source)
+                .map_err(file_error(source))?;
+            checksum.verify(&source.display().to_string(), &digest)?;
+            Verification::Verified(checksum.algorithm)
+        }
+        None => Verification::NoChecksum,
+    };
+
+    let is_same_file = destination.canonicalize().ok() == source.canonicalize().ok();
+    if !is_same_file {
+        copy_atomically(&mut file, destination).map_err(file_error(destination))?;
+    }
+    Ok(verification)
+}
+
+/// The checksum next to a file, if there is one.
+fn read_local_checksum(file: &Path) -> Result<Option<Checksum>, ReleaseError> {
+    for algorithm in Algorithm::ALL {
+        let checksum_file = format!("{}{}", file.display(), algorithm.file_suffix());
+        let path = Path::new(&checksum_file);
+        if !path.exists() {
+            continue;
+        }
+
+        let reader = open_regular(path).map_err(file_error(path))?;
+        let text =
+            io::read_to_string(reader.take(MAX_CHECKSUM_FILE_BYTES)).map_err(file_error(path))?;
+        return Ok(Some(Checksum::parse(algorithm, &checksum_file, &text)?));
     }
     Ok(None)
 }
 
-/// Waits before the next attempt, if a retry can help and is left.
-async fn again(
-    error: HttpError,
-    tries: &mut std::slice::Iter<'_, Duration>,
-    stop: &Stop,
-) -> Result<(), HttpError> {
-    let Some(time) = tries.next().filter(|_| error.may_pass()) else {
-        return Err(error);
-    };
-    // after a stop, the caller drops this future too
-    let _ = pause("the next try", *time, &stop.soft).await;
+fn copy_atomically(source: &mut File, destination: &Path) -> io::Result<()> {
+    let mut copy = temporary_file_next_to(destination)?;
+    io::copy(source, &mut copy)?;
+    move_into_place(copy, destination)
+}
+
+pub(super) fn temporary_file_next_to(path: &Path) -> io::Result<NamedTempFile> {
+    let dir = path.parent().unwrap_or(Path::new("."));
+    tempfile::Builder::new()
+        .prefix(".joinder-")
+        .tempfile_in(dir)
+}
+
+fn truncate(file: &mut File) -> io::Result<()> {
+    file.set_len(0)?;
+    file.rewind()
+}
+
+/// Makes the file executable if its new name is that of a program.
+fn move_into_place(file: NamedTempFile, destination: &Path) -> io::Result<()> {
+    let is_program = KUBERNETES_BINARIES
+        .required
+        .iter()
+        .any(|name| destination.ends_with(name));
+    let mode = if is_program { 0o755 } else { 0o644 };
+
+    file.as_file()
+        .set_permissions(Permissions::from_mode(mode))?;
+    file.persist(destination)?;
     Ok(())
 }
 
-fn because(error: &HttpError, url: &str) -> String {
-    format!(
-        "{error}{}",
-        if matches!(
-            error,
-            HttpError::Unreachable { .. } | HttpError::Lost { .. }
-        ) {
-            hint(url)
-        } else {
-            String::new()
-        }
-    )
-}
-
 #[cfg(test)]
-mod tests;
+mod tests {
+    use std::fs;
+    use std::sync::Mutex;
+
+    use sha2::{Digest, Sha256};
+
+    use super::*;
+    use crate::image::host::files::list_names;
+    use crate::image::release::test_server::{TestServer, ok, status, truncated};
+
+    /// Stores one file without pauses between attempts, and returns the progress messages.
+    async fn store(
+        name: &str,
+        location: Location,
+        dir: &Path,
+        local_files: LocalFiles,
+    ) -> Result<Vec<String>, ImageError> {
+        let mut located = LocatedFiles::default();
+        located.add(name, location);
+        let messages = Mutex::new(Vec::new());
+
+        let downloader = Downloader {
+            destination_dir: dir,
+            local_files,
+            retry_pauses: &[Duration::ZERO; 3],
+            stop: &Stop::new(),
+            on_progress: &|line| messages.lock().unwrap().push(line.to_owned()),
+        };
+        downloader.store_all(&located).await?;
+
+        Ok(messages.lock().unwrap().clone())
+    }
+
+    async fn download_kubeadm(server: &TestServer, dir: &Path) -> Result<Vec<String>, ImageError> {
+        let location = Location::Url(server.url("/kubeadm"));
+        store("kubeadm", location, dir, LocalFiles::Copy).await
+    }
+
+    async fn download_error(server: &TestServer, dir: &Path) -> String {
+        download_kubeadm(server, dir).await.unwrap_err().to_string()
+    }
+
+    fn sha256(contents: &str) -> String {
+        format!("{:x}", Sha256::digest(contents))
+    }
+
+    #[tokio::test]
+    async fn a_file_gets_its_mode_and_is_only_downloaded_again_if_it_differs() {
+        let server = TestServer::start(vec![
+            ("/kubeadm", vec![ok("program")]),
+            ("/kubeadm.sha256", vec![ok(&sha256("program"))]),
+        ])
+        .await;
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("kubeadm");
+
+        let messages = download_kubeadm(&server, dir.path()).await.unwrap();
+        let url = server.url("/kubeadm");
+        assert_eq!(messages, [format!("kubeadm: {url}, SHA-256 verified")]);
+        assert_eq!(fs::read_to_string(&path).unwrap(), "program");
+        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o755);
+
+        let messages = download_kubeadm(&server, dir.path()).await.unwrap();
+        assert!(messages.concat().contains("there already"));
+        assert_eq!(server.request_count("/kubeadm"), 1);
+
+        // the same size as the right file, which is all that kinder checks
+        fs::write(&path, "PROGRAM").unwrap();
+        download_kubeadm(&server, dir.path()).await.unwrap();
+        assert_eq!(fs::read_to_string(&path).unwrap(), "program");
+        assert_eq!(server.request_count("/kubeadm"), 2);
+        assert_eq!(list_names(dir.path()).unwrap(), ["kubeadm"]);
+    }
+
+    #[tokio::test]
+    async fn a_wrong_checksum_is_reported_and_nothing_is_stored() {
+        let expected = sha256("program");
+        let server = TestServer::start(vec![
+            ("/kubeadm", vec![ok("other")]),
+            ("/kubeadm.sha256", vec![ok(&expected)]),
+        ])
+        .await;
+        let dir = tempfile::tempdir().unwrap();
+
+        let error = download_error(&server, dir.path()).await;
+
+        assert!(
+            error.contains("cannot get kubeadm: the SHA-256 of http://127.0.0.1:"),
+            "{error}"
+        );
+        assert!(
+            error.contains(&format!("/kubeadm.sha256 says {expected}")),
+            "{error}"
+        );
+        assert!(list_names(dir.path()).unwrap().is_empty());
+        assert_eq!(
+            server.request_count("/kubeadm"),
+            1,
+            "a retry would not help"
+        );
+    }
+
+    #[tokio::test]
+    async fn sha512_is_used_if_sha256_is_missing() {
+        let dir = tempfile::tempdir().unwrap();
+
+        let server = TestServer::start(vec![
+            ("/kubeadm", vec![ok("abc")]),
+            ("/kubeadm.sha512", vec![ok("00")]),
+        ])
+        .await;
+        let error = download_error(&server, dir.path()).await;
+        assert!(
+            error.contains("kubeadm.sha512 holds no SHA-512: \"00\""),
+            "{error}"
+        );
+
+        let server = TestServer::start(vec![("/kubeadm", vec![ok("abc")])]).await;
+        let messages = download_kubeadm(&server, dir.path()).await.unwrap();
+        assert!(messages.concat().ends_with("no checksum available"));
+        assert_eq!(server.request_count("/kubeadm.sha256"), 1);
+        assert_eq!(server.request_count("/kubeadm.sha512"), 1);
+    }
+
+    #[tokio::test]
+    async fn a_truncated_body_is_retried() {
+        let dir = tempfile::tempdir().unwrap();
+
+        let server = TestServer::start(vec![("/kubeadm", vec![truncated("prog")])]).await;
+        let error = download_error(&server, dir.path()).await;
+        assert!(
+            error.contains("the download ended after 4 of 100 bytes"),
+            "{error}"
+        );
+        assert!(list_names(dir.path()).unwrap().is_empty());
+        assert_eq!(server.request_count("/kubeadm"), 4);
+
+        let server = TestServer::start(vec![
+            ("/kubeadm", vec![truncated("prog"), ok("program")]),
+            ("/kubeadm.sha256", vec![ok(&sha256("program"))]),
+        ])
+        .await;
+        download_kubeadm(&server, dir.path()).await.unwrap();
+        let contents = fs::read_to_string(dir.path().join("kubeadm")).unwrap();
+        assert_eq!(contents, "program", "the incomplete data was discarded");
+    }
+
+    #[tokio::test]
+    async fn a_missing_file_is_requested_once_and_a_server_error_is_retried() {
+        let dir = tempfile::tempdir().unwrap();
+
+        let server = TestServer::start(vec![]).await;
+        let error = download_error(&server, dir.path()).await;
+        assert!(error.contains("/kubeadm: status 404"), "{error}");
+        assert_eq!(server.request_count("/kubeadm"), 1);
+
+        let responses = vec![status(500), status(500), ok("program")];
+        let server = TestServer::start(vec![("/kubeadm", responses)]).await;
+        download_kubeadm(&server, dir.path()).await.unwrap();
+        assert_eq!(server.request_count("/kubeadm"), 3);
+
+        let server = TestServer::start(vec![("/kubeadm", vec![status(500)])]).await;
+        let error = download_error(&server, dir.path()).await;
+        assert!(error.contains("status 500"), "{error}");
+        assert_eq!(server.request_count("/kubeadm"), 4);
+    }
+
+    #[tokio::test]
+    async fn local_files_are_verified_and_then_copied_or_used_in_place() {
+        let source_dir = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let source = source_dir.path().join("kubelet");
+        let checksum = format!("{}  kubelet\n", sha256("program"));
+        fs::write(&source, "program").unwrap();
+        fs::write(source_dir.path().join("kubelet.sha256"), checksum).unwrap();
+        let location = Location::Local(source.clone());
+
+        let result = store(
+            "kubelet",
+            location.clone(),
+            dir.path(),
+            LocalFiles::UseInPlace,
+        )
+        .await;
+        assert!(result.unwrap().concat().ends_with("SHA-256 verified"));
+        assert!(list_names(dir.path()).unwrap().is_empty());
+
+        store("kubelet", location.clone(), dir.path(), LocalFiles::Copy)
+            .await
+            .unwrap();
+        assert_eq!(
+            fs::read_to_string(dir.path().join("kubelet")).unwrap(),
+            "program"
+        );
+
+        fs::write(&source, "another").unwrap();
+        let result = store("kubelet", location, dir.path(), LocalFiles::UseInPlace).await;
+        let error = result.unwrap_err().to_string();
+        assert!(
+            error.contains("cannot get kubelet: the SHA-256 of "),
+            "{error}"
+        );
+        assert!(error.contains("kubelet.sha256 says"), "{error}");
+    }
+}

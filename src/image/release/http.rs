@@ -1,4 +1,4 @@
-//! HTTP(S) GET requests: for short texts, and for files that are received in pieces. Proxies are read from the environment.
+//! HTTP(S) GET requests: for short texts, and for files that are received in chunks. Proxies are read from the environment.
 
 use std::error::Error;
 use std::io;
@@ -6,122 +6,156 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::{Client, Response};
 use thiserror::Error;
 
 use crate::sys::resolve::resolve;
 use crate::sys::wait::timeout;
 
-/// Timeout for connecting and for the beginning of an answer.
-const LIMIT: Duration = Duration::from_secs(10);
-/// Timeout between two pieces of an answer.
-const SILENCE: Duration = Duration::from_secs(30);
-/// Maximum size of a text.
-const MOST_BYTES: usize = 1 << 20;
+/// For connecting and for the beginning of a response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Between two chunks of a response.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+const MAX_TEXT_BYTES: usize = 1 << 20;
 
-/// Why a request failed.
+/// A failed request. It does not keep the client's error, whose text may have the URL's password.
 #[derive(Debug, Error)]
-pub(crate) enum HttpError {
-    /// No connection to the server: its name cannot be resolved, or it refuses.
-    #[error("GET {url}: {said}")]
-    Unreachable { url: String, said: String },
+#[error("GET {url}: {failure}")]
+pub struct HttpError {
+    url: String,
+    failure: Failure,
+}
+
+#[derive(Debug, Error)]
+enum Failure {
+    /// The server's name cannot be resolved, or it refuses the connection.
+    #[error("{0}")]
+    Unreachable(String),
     /// The server does not answer, or closed the connection.
-    #[error("GET {url}: {said}")]
-    Lost { url: String, said: String },
+    #[error("{0}")]
+    ConnectionLost(String),
     /// The server reports a temporary error.
-    #[error("GET {url}: status {status}")]
-    Busy { url: String, status: u16 },
+    #[error("status {0}")]
+    Busy(u16),
     /// The server does not have the file.
-    #[error("GET {url}: status {status}")]
-    Refused { url: String, status: u16 },
-    /// The URL or the answer is invalid, or the received data could not be written.
-    #[error("GET {url}: {said}")]
-    Unusable { url: String, said: String },
+    #[error("status {0}")]
+    Refused(u16),
+    /// The URL or the response is invalid, or the received data could not be written.
+    #[error("{0}")]
+    Unusable(String),
 }
 
 impl HttpError {
     /// Whether the same request may succeed a little later.
-    pub(crate) fn may_pass(&self) -> bool {
-        matches!(self, Self::Lost { .. } | Self::Busy { .. })
+    pub(super) fn is_transient(&self) -> bool {
+        matches!(self.failure, Failure::ConnectionLost(_) | Failure::Busy(_))
+    }
+
+    pub(super) fn is_connection_problem(&self) -> bool {
+        matches!(
+            self.failure,
+            Failure::Unreachable(_) | Failure::ConnectionLost(_)
+        )
+    }
+
+    pub(super) fn is_refusal(&self) -> bool {
+        matches!(self.failure, Failure::Refused(_))
     }
 }
 
-/// The text at a URL.
-pub(crate) async fn get(url: &str) -> Result<String, HttpError> {
-    let mut text = Vec::new();
-    let piece = |bytes: &[u8]| {
-        text.extend_from_slice(bytes);
-        if text.len() > MOST_BYTES {
-            Err(io::Error::other("it is too long for a text"))
+impl From<reqwest::Error> for Failure {
+    fn from(error: reqwest::Error) -> Self {
+        let cause = root_cause(&error);
+        if error.is_connect() {
+            Self::Unreachable(cause)
+        } else if error.is_builder() || error.is_redirect() {
+            Self::Unusable(cause)
         } else {
-            Ok(())
+            Self::ConnectionLost(cause)
         }
-    };
-    download(url, piece).await?;
-    Ok(String::from_utf8_lossy(&text).into_owned())
+    }
 }
 
-/// Downloads a file, each piece as it arrives. If it ends too soon, the error is [`HttpError::Lost`].
-pub(crate) async fn download(
+pub(super) async fn get_text(url: &str) -> Result<String, HttpError> {
+    let mut body = Vec::new();
+    download(url, |chunk| {
+        body.extend_from_slice(chunk);
+        if body.len() > MAX_TEXT_BYTES {
+            return Err(io::Error::other("it is too long for a text"));
+        }
+        Ok(())
+    })
+    .await?;
+
+    Ok(String::from_utf8_lossy(&body).into_owned())
+}
+
+/// Passes on each chunk of a file as it arrives. If the file ends too soon, the error is transient.
+pub(super) async fn download(
     url: &str,
-    mut piece: impl FnMut(&[u8]) -> io::Result<()>,
+    on_chunk: impl FnMut(&[u8]) -> io::Result<()>,
 ) -> Result<(), HttpError> {
-    let lost = |said: String| HttpError::Lost {
-        url: shown(url),
-        said,
+    let result = match send_request(url).await {
+        Ok(response) => receive_body(response, on_chunk).await,
+        Err(failure) => Err(failure),
     };
-    let unusable = |said: String| HttpError::Unusable {
-        url: shown(url),
-        said,
+    result.map_err(|failure| HttpError {
+        url: without_credentials(url),
+        failure,
+    })
+}
+
+async fn send_request(url: &str) -> Result<Response, Failure> {
+    let client = new_client()?;
+    let Ok(result) = timeout(RESPONSE_TIMEOUT, client.get(url).send()).await else {
+        return Err(Failure::ConnectionLost("no answer in time".into()));
     };
-    let failed = |error: reqwest::Error| match cause(&error) {
-        said if error.is_connect() => HttpError::Unreachable {
-            url: shown(url),
-            said,
-        },
-        said if error.is_builder() || error.is_redirect() => unusable(said),
-        said => lost(said),
-    };
+
+    let response = result?;
+    match response.status().as_u16() {
+        200 => Ok(response),
+        status @ (429 | 500..) => Err(Failure::Busy(status)),
+        status => Err(Failure::Refused(status)),
+    }
+}
+
+fn new_client() -> reqwest::Result<Client> {
     // reqwest does not choose the only TLS provider by itself, as rustls does; a second call would only fail
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let builder =
-        reqwest::Client::builder().user_agent(concat!("joinder/", env!("CARGO_PKG_VERSION")));
-    let client = builder.dns_resolver(Resolver).build().map_err(failed)?;
-    let mut answer = timeout(LIMIT, client.get(url).send())
-        .await
-        .map_err(|_| lost("no answer in time".into()))?
-        .map_err(failed)?;
-    match answer.status().as_u16() {
-        200 => {}
-        status @ (429 | 500..) => {
-            return Err(HttpError::Busy {
-                url: shown(url),
-                status,
-            });
-        }
-        status => {
-            return Err(HttpError::Refused {
-                url: shown(url),
-                status,
-            });
-        }
-    }
-    let (length, mut came) = (answer.content_length(), 0);
-    loop {
-        let ended = |said: &str| {
-            let of = length
-                .map(|length| format!(" of {length}"))
-                .unwrap_or_default();
-            lost(format!("the download ended after {came}{of} bytes: {said}"))
+
+    Client::builder()
+        .user_agent(concat!("joinder/", env!("CARGO_PKG_VERSION")))
+        .dns_resolver(Resolver)
+        .build()
+}
+
+async fn receive_body(
+    mut response: Response,
+    mut on_chunk: impl FnMut(&[u8]) -> io::Result<()>,
+) -> Result<(), Failure> {
+    let expected_bytes = response.content_length();
+    let mut received_bytes = 0;
+
+    let cause = loop {
+        let chunk = match timeout(IDLE_TIMEOUT, response.chunk()).await {
+            Ok(Ok(Some(chunk))) => chunk,
+            Ok(Ok(None)) => return Ok(()),
+            Ok(Err(error)) => break root_cause(&error),
+            Err(_elapsed) => break "no more data arrived".to_owned(),
         };
-        let next = timeout(SILENCE, answer.chunk())
-            .await
-            .map_err(|_| ended("no more data arrived"))?;
-        let Some(data) = next.map_err(|e| ended(&cause(&e)))? else {
-            return Ok(());
-        };
-        piece(&data).map_err(|e| unusable(format!("the received data cannot be written: {e}")))?;
-        came += data.len();
-    }
+        on_chunk(&chunk).map_err(|error| {
+            Failure::Unusable(format!("the received data cannot be written: {error}"))
+        })?;
+        received_bytes += chunk.len();
+    };
+
+    let progress = match expected_bytes {
+        Some(expected_bytes) => format!("{received_bytes} of {expected_bytes}"),
+        None => received_bytes.to_string(),
+    };
+    Err(Failure::ConnectionLost(format!(
+        "the download ended after {progress} bytes: {cause}"
+    )))
 }
 
 /// Finds servers and proxies without glibc.
@@ -130,158 +164,150 @@ struct Resolver;
 impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
         Box::pin(async move {
+            let addresses = resolve(name.as_str()).await?;
             // the client replaces port 0 with that of the URL
-            let addresses = resolve(name.as_str())
-                .await?
+            let sockets = addresses
                 .into_iter()
                 .map(|address| SocketAddr::new(address, 0));
-            Ok(Box::new(addresses) as Addrs)
+            Ok(Box::new(sockets) as Addrs)
         })
     }
 }
 
-/// What is at the bottom of an error; above it are only the layers of the HTTP client.
-fn cause(mut error: &dyn Error) -> String {
+/// The errors above it only name the layers of the HTTP client.
+fn root_cause(mut error: &dyn Error) -> String {
     while let Some(source) = error.source() {
         error = source;
     }
     error.to_string()
 }
 
-/// A URL without user name and password.
-pub(crate) fn shown(url: &str) -> String {
+pub(super) fn without_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else {
         return url.to_owned();
     };
-    let (host, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    format!(
-        "{scheme}://{}{path}",
-        host.rsplit_once('@').map_or(host, |(_, host)| host)
-    )
+
+    let path_start = rest.find('/').unwrap_or(rest.len());
+    let (authority, path) = rest.split_at(path_start);
+    let host = authority
+        .rsplit_once('@')
+        .map_or(authority, |(_credentials, host)| host);
+    format!("{scheme}://{host}{path}")
 }
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::net::TcpListener;
-    use tokio::task::JoinSet;
+    use tokio::net::TcpSocket;
 
     use super::*;
+    use crate::image::release::test_server::{TestServer, ok, redirect, status, truncated};
 
-    /// Serves one answer per path, each on a new connection.
-    async fn served(answers: &'static [(&'static str, &'static str)]) -> (String, JoinSet<()>) {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let base = format!("http://{}", listener.local_addr().expect("an address"));
-        let mut server = JoinSet::new();
-        server.spawn(async move {
-            while let Ok((mut stream, _)) = listener.accept().await {
-                let mut request = vec![0; 4096];
-                let n = stream.read(&mut request).await.unwrap_or(0);
-                let line = String::from_utf8_lossy(&request[..n])
-                    .lines()
-                    .next()
-                    .unwrap_or_default()
-                    .to_owned();
-                let path = line.split(' ').nth(1).unwrap_or_default().to_owned();
-                let answer = answers
-                    .iter()
-                    .find(|(known, _)| *known == path)
-                    .map_or("HTTP/1.1 404 no\r\ncontent-length: 0\r\n\r\n", |(_, a)| a);
-                let _ = stream.write_all(answer.as_bytes()).await;
-            }
-        });
-        (base, server)
+    async fn start_server() -> TestServer {
+        TestServer::start(vec![
+            ("/ci/latest.txt", vec![redirect("/moved")]),
+            ("/moved", vec![ok("v1.36.0\n")]),
+            ("/loop", vec![redirect("/loop")]),
+            ("/busy", vec![status(503)]),
+            ("/truncated", vec![truncated("v1")]),
+        ])
+        .await
+    }
+
+    async fn failure_at(url: &str) -> Failure {
+        get_text(url).await.expect_err(url).failure
+    }
+
+    async fn download_into(url: &str, received: &mut Vec<u8>) -> Result<(), HttpError> {
+        download(url, |chunk| {
+            received.extend_from_slice(chunk);
+            Ok(())
+        })
+        .await
     }
 
     #[tokio::test]
-    async fn texts_are_read_redirects_followed_and_what_is_not_there_is_told_apart() {
-        let (base, _server) = served(&[
-            (
-                "/ci/latest.txt",
-                "HTTP/1.1 302 there\r\nlocation: /moved\r\ncontent-length: 0\r\n\r\n",
-            ),
-            (
-                "/moved",
-                "HTTP/1.1 200 OK\r\ncontent-length: 8\r\n\r\nv1.36.0\n",
-            ),
-            (
-                "/round",
-                "HTTP/1.1 302 there\r\nlocation: /round\r\ncontent-length: 0\r\n\r\n",
-            ),
-            ("/busy", "HTTP/1.1 503 later\r\ncontent-length: 0\r\n\r\n"),
-            ("/torn", "HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\nv1"),
-        ])
-        .await;
-        assert_eq!(
-            get(&format!("{base}/ci/latest.txt")).await.expect("there"),
-            "v1.36.0\n"
-        );
-        assert_eq!(
-            get(&format!("{}/moved", base.replace("127.0.0.1", "localhost")))
-                .await
-                .expect("there"),
-            "v1.36.0\n"
-        );
+    async fn redirects_are_followed_and_names_resolved() {
+        let server = start_server().await;
+
+        let redirected = get_text(&server.url("/ci/latest.txt")).await;
+        assert_eq!(redirected.unwrap(), "v1.36.0\n");
+
+        let url_with_name = server.url("/moved").replace("127.0.0.1", "localhost");
+        assert_eq!(get_text(&url_with_name).await.unwrap(), "v1.36.0\n");
+    }
+
+    #[tokio::test]
+    async fn failures_are_classified() {
+        let server = start_server().await;
         assert!(matches!(
-            get(&format!("{base}/none")).await,
-            Err(HttpError::Refused { status: 404, .. })
+            failure_at(&server.url("/none")).await,
+            Failure::Refused(404)
         ));
         assert!(matches!(
-            get(&format!("{base}/busy")).await,
-            Err(HttpError::Busy { status: 503, .. })
+            failure_at(&server.url("/busy")).await,
+            Failure::Busy(503)
         ));
         assert!(matches!(
-            get(&format!("{base}/round")).await,
-            Err(HttpError::Unusable { .. })
+            failure_at(&server.url("/loop")).await,
+            Failure::Unusable(_)
         ));
         assert!(matches!(
-            get(&format!("{base}/torn")).await,
-            Err(HttpError::Lost { .. })
+            failure_at(&server.url("/truncated")).await,
+            Failure::ConnectionLost(_)
         ));
-        let mut all = Vec::new();
-        let mut keep = |piece: &[u8]| {
-            all.extend_from_slice(piece);
-            Ok(())
-        };
-        download(&format!("{base}/moved"), &mut keep)
+
+        let other_scheme = server.url("/moved").replace("http:", "ftp:");
+        assert!(matches!(
+            failure_at(&other_scheme).await,
+            Failure::Unusable(_)
+        ));
+
+        // a port that is bound, but does not listen, refuses connections
+        let closed = TcpSocket::new_v4().unwrap();
+        closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let closed_url = format!("http://{}/x", closed.local_addr().unwrap());
+        assert!(matches!(
+            failure_at(&closed_url).await,
+            Failure::Unreachable(_)
+        ));
+    }
+
+    #[tokio::test]
+    async fn a_truncated_download_is_transient_and_a_failed_write_is_not() {
+        let server = start_server().await;
+        let mut received = Vec::new();
+
+        download_into(&server.url("/moved"), &mut received)
             .await
-            .expect("there");
-        let torn = download(&format!("{base}/torn"), &mut keep)
+            .unwrap();
+        let error = download_into(&server.url("/truncated"), &mut received)
             .await
-            .expect_err("it ends too soon");
+            .unwrap_err();
+        assert!(error.is_transient(), "{error}");
         assert!(
-            torn.may_pass()
-                && torn
-                    .to_string()
-                    .contains("the download ended after 2 of 100 bytes"),
-            "{torn}"
+            error
+                .to_string()
+                .contains("the download ended after 2 of 100 bytes"),
+            "{error}"
         );
-        assert_eq!(all, b"v1.36.0\nv1");
-        let full = download(&format!("{base}/moved"), |_| {
-            Err(io::Error::other("no room"))
-        })
-        .await
-        .expect_err("not written");
-        assert!(
-            !full.may_pass() && full.to_string().contains("no room"),
-            "{full}"
-        );
-        assert!(matches!(
-            get("ftp://x/y").await,
-            Err(HttpError::Unusable { .. })
-        ));
-        assert!(matches!(
-            get("http://127.0.0.1:1/x").await,
-            Err(HttpError::Unreachable { .. })
-        ));
+        assert_eq!(received, b"v1.36.0\nv1");
+
+        let error = download(&server.url("/moved"), |_| Err(io::Error::other("no room")))
+            .await
+            .unwrap_err();
+        assert!(!error.is_transient(), "{error}");
+        assert!(error.to_string().contains("no room"), "{error}");
     }
 
     #[test]
     fn a_password_is_not_shown() {
         assert_eq!(
-            shown("http://user:pw@10.0.0.1:1/ci/x@y.txt"),
+            without_credentials("http://user:pw@10.0.0.1:1/ci/x@y.txt"),
             "http://10.0.0.1:1/ci/x@y.txt"
         );
-        assert_eq!(shown("http://10.0.0.1/ci"), "http://10.0.0.1/ci");
+        assert_eq!(
+            without_credentials("http://10.0.0.1/ci"),
+            "http://10.0.0.1/ci"
+        );
     }
 }

@@ -1,6 +1,17 @@
 //! The files of a Kubernetes release: where they are, and how they are downloaded and checked.
 
-pub(crate) mod checksum;
-pub(crate) mod download;
-pub(crate) mod http;
-pub(crate) mod source;
+mod download;
+pub(super) mod error;
+pub(super) mod fetch;
+mod from_image;
+mod http;
+pub(super) mod label;
+pub(super) mod layout;
+mod locate;
+pub(super) mod source;
+#[cfg(test)]
+mod test_server;
+
+pub use fetch::get_artifacts;
+pub use label::version_of_label;
+pub use source::{Origin, What};

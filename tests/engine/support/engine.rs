@@ -8,7 +8,7 @@ use std::future::pending;
 use std::io::{self, Write};
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -19,84 +19,90 @@ use tokio::time::sleep;
 use tokio_util::io::ReaderStream;
 use tokio_util::sync::CancellationToken;
 
-use joinder::engine::api::{
-    Container, ContainerSpec, Engine, Exec, Fault, Host, Image, Network, NetworkSpec, Pipe,
-    Pulling, Result, Runtime, RuntimeError, Volume, last_lines,
-};
-use joinder::engine::archive::{Tar, files};
+use joinder::engine::api::{Host, Pipe, Result, last_lines};
+use joinder::engine::archive::read_files;
 use joinder::engine::label::Labels;
+use joinder::engine::{
+    Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pulling, Runtime,
+    RuntimeError, Tar, Volume,
+};
 use joinder::sys::lock;
 
 /// The duration of a call. Not zero, so that parallel calls overlap.
-const LATENCY: Duration = Duration::from_millis(1);
-/// Maximum number of bytes that a process can write before they are read.
-const PIPE: usize = 64 * 1024;
+const CALL_LATENCY: Duration = Duration::from_millis(1);
+/// How much a process can write before it is read.
+const PIPE_BUFFER_BYTES: usize = 64 * 1024;
+const SIGKILL_EXIT_CODE: i64 = 137;
 
-/// The result of a call. The engine adds the action and its object.
-type Answer<T> = Result<T, (Fault, String)>;
-/// Files by path.
+type Reply<T> = Result<T, Refusal>;
+/// Contents by path.
 type Files = BTreeMap<String, Vec<u8>>;
 
 /// A call to the engine.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: EngineCall
 pub struct Call {
-    /// The action, as in error messages: `create container`.
+    /// As in error messages: `create container`.
+    // RENAME: action
     pub op: &'static str,
-    /// The object; empty for lists.
+    /// The object of the action; empty for lists.
     pub target: String,
 }
 
-/// The calls that fail.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: FailingCalls
 pub enum When {
     /// The call with this number, from 1.
     Nth(usize),
     /// The call with this number and all later ones, as if the engine had stopped.
+    // RENAME: FromNth
     From(usize),
-    /// The next `times` calls of this kind on this target.
+    /// The next `times` calls with this action and target.
     Next {
-        /// [`Call::op`].
+        // RENAME: action
         op: &'static str,
-        /// [`Call::target`].
         target: String,
-        /// How many; `usize::MAX` for all.
+        /// `usize::MAX` for all.
         times: usize,
     },
 }
 
+impl When {
+    /// Whether a call is one of these. If so, it counts against `times`.
+    fn claim(&mut self, number: usize, call: &Call) -> bool {
+        match self {
+            Self::Nth(failing) => number == *failing,
+            Self::From(first_failing) => number >= *first_failing,
+            Self::Next { op, target, times } => {
+                let is_match = *times > 0 && *op == call.op && *target == call.target;
+                if is_match {
+                    *times -= 1;
+                }
+                is_match
+            }
+        }
+    }
+}
+
 /// How a call fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: FailureMode
 pub enum Way {
     /// It is not executed, and an error is returned.
     Refuse(Fault),
     /// It is not executed, and there is no answer.
     Hang,
     /// It is executed after this time, even if the caller has gone, and there is no answer.
+    // RENAME: ExecuteAfter
     Late(Duration),
 }
 
-impl When {
-    /// Whether the `nth` call fails.
-    fn meets(&mut self, nth: usize, call: &Call) -> bool {
-        match self {
-            Self::Nth(n) => *n == nth,
-            Self::From(n) => *n <= nth,
-            Self::Next { op, target, times } => {
-                let met = *times > 0 && *op == call.op && *target == call.target;
-                *times -= usize::from(met);
-                met
-            }
-        }
-    }
-}
-
 /// A process started by `exec`.
+// RENAME: FakeProcess
 pub struct Process {
-    /// Name of its container.
     pub container: String,
-    /// Its address, if it is in a network.
+    /// The container's address, if it is in a network.
     pub address: Option<Ipv4Addr>,
-    /// Program and arguments.
     pub argv: Vec<String>,
     /// Its standard input; ends when the caller drops or closes its side.
     pub input: DuplexStream,
@@ -106,6 +112,7 @@ pub struct Process {
 
 /// Implements all processes of all containers.
 #[async_trait]
+// RENAME: FakeProgram
 pub trait Program: Send + Sync {
     /// Runs one process and returns its exit code. Dropped if the container ends first.
     async fn run(&self, process: Process) -> i64;
@@ -120,12 +127,16 @@ impl Program for () {
 }
 
 /// Programs that print this text, and exit with success.
+// RENAME: FixedOutput
 pub struct Prints(pub &'static str);
 
 #[async_trait]
 impl Program for Prints {
     async fn run(&self, mut process: Process) -> i64 {
-        i64::from(process.output.write_all(self.0.as_bytes()).await.is_err())
+        match process.output.write_all(self.0.as_bytes()).await {
+            Ok(()) => 0,
+            Err(_) => 1,
+        }
     }
 }
 
@@ -138,31 +149,6 @@ pub struct FakeEngine {
     state: Arc<Mutex<State>>,
 }
 
-#[derive(Default)]
-struct State {
-    containers: BTreeMap<String, Made>,
-    networks: BTreeMap<String, NetworkSpec>,
-    /// Each with the container that it belongs to.
-    volumes: BTreeMap<String, (Volume, String)>,
-    images: BTreeMap<String, (Image, Files)>,
-    registry: BTreeMap<String, Files>,
-    doomed: BTreeMap<String, (i64, String)>,
-    execs: Vec<Arc<Mutex<Option<i64>>>>,
-    calls: Vec<Call>,
-    rules: Vec<(When, Way)>,
-    bells: Vec<(usize, CancellationToken)>,
-    /// Calls that are executed after their caller has gone.
-    late: JoinSet<()>,
-}
-
-struct Made {
-    shown: Container,
-    network: Option<(String, Ipv4Addr)>,
-    log: String,
-    files: Files,
-    processes: JoinSet<()>,
-}
-
 impl FakeEngine {
     /// An empty engine whose containers run `program`.
     pub fn new(program: Arc<dyn Program>) -> Self {
@@ -172,139 +158,132 @@ impl FakeEngine {
         }
     }
 
-    /// Adds an image; its containers start with these files.
+    /// Adds an image; its containers start with these files. The label `arch` sets its architecture.
     pub fn add_image(
         &self,
         name: &str,
         labels: Labels,
         files: impl IntoIterator<Item = (String, Vec<u8>)>,
     ) {
-        self.lock()
-            .add_image(name, labels, files.into_iter().collect());
+        let files = files.into_iter().collect();
+        self.state().add_image(name, labels, files);
     }
 
     /// Adds an image without labels to the registry.
+    // RENAME: add_to_registry
     pub fn publish(&self, name: &str, files: impl IntoIterator<Item = (String, Vec<u8>)>) {
-        self.lock()
-            .registry
-            .insert(name.to_owned(), files.into_iter().collect());
+        let files = files.into_iter().collect();
+        self.state().registry.insert(name.to_owned(), files);
     }
 
-    /// Makes some calls fail. If several rules match, the first one applies.
-    pub fn disturb(&self, when: When, way: Way) {
-        self.lock().rules.push((when, way));
+    /// If several rules match a call, the first one applies.
+    // RENAME: fail_calls
+    pub fn disturb(&self, calls: When, mode: Way) {
+        self.state().failure_rules.push(FailureRule { calls, mode });
     }
 
     /// Cancels `token` when the call with this number, from 1, arrives.
-    pub fn ring(&self, nth: usize, token: CancellationToken) {
-        self.lock().bells.push((nth, token));
+    // RENAME: cancel_at_call
+    pub fn ring(&self, call_number: usize, token: CancellationToken) {
+        self.state()
+            .cancellations
+            .push(Cancellation { call_number, token });
     }
 
-    /// Makes a container of this name exit immediately when it is started, with this exit code and output.
+    /// Makes a container of this name exit immediately when it is started.
+    // RENAME: exit_on_start
     pub fn doom(&self, name: &str, code: i64, log: &str) {
-        self.lock()
-            .doomed
-            .insert(name.to_owned(), (code, log.to_owned()));
+        let exit = EarlyExit {
+            code,
+            log: log.to_owned(),
+        };
+        self.state().early_exits.insert(name.to_owned(), exit);
     }
 
-    /// Ends a container now.
+    // RENAME: exit_now
     pub fn die(&self, name: &str, code: i64, log: &str) {
-        if let Some(made) = self.lock().containers.get_mut(name) {
-            made.end(code, log);
+        if let Some(container) = self.state().containers.get_mut(name) {
+            container.exit(code, log);
         }
     }
 
     /// The calls so far.
     pub fn calls(&self) -> Vec<Call> {
-        self.lock().calls.clone()
+        self.state().calls.clone()
     }
 
-    /// A file in a container.
     pub fn file(&self, container: &str, path: &str) -> Option<Vec<u8>> {
-        self.lock()
-            .containers
-            .get(container)?
-            .files
-            .get(path)
-            .cloned()
+        let state = self.state();
+        state.containers.get(container)?.files.get(path).cloned()
     }
 
     /// Everything with these labels: `container x`, `network y`, `volume z`. Not recorded as a call.
+    // RENAME: objects_with_labels
     pub fn holds(&self, labels: &[String]) -> Vec<String> {
-        let state = &self.lock();
-        let containers = state
-            .containers(labels)
-            .into_iter()
-            .map(|c| format!("container {}", c.name));
-        let networks = state
-            .networks(labels)
-            .into_iter()
-            .map(|n| format!("network {}", n.name));
-        let volumes = state
-            .volumes(labels)
-            .into_iter()
-            .map(|v| format!("volume {}", v.name));
-        containers.chain(networks).chain(volumes).collect()
+        let state = self.state();
+        let mut objects = Vec::new();
+        for container in state.list_containers(labels) {
+            objects.push(format!("container {}", container.name));
+        }
+        for network in state.list_networks(labels) {
+            objects.push(format!("network {}", network.name));
+        }
+        for volume in state.list_volumes(labels) {
+            objects.push(format!("volume {}", volume.name));
+        }
+        objects
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
     }
 
     /// Makes a call. It is executed immediately: dropping the future does not undo it.
     async fn call<T: Send>(
         &self,
-        op: &'static str,
+        action: &'static str,
         target: &str,
-        act: impl FnOnce(&mut State, &str) -> Answer<T> + Send + 'static,
+        execute: impl FnOnce(&mut State, &str) -> Reply<T> + Send + 'static,
     ) -> Result<T> {
-        let answer = {
-            let state = &mut *self.lock();
-            let call = Call {
-                op,
-                target: target.to_owned(),
-            };
-            state.calls.push(call.clone());
-            let nth = state.calls.len();
-            state
-                .bells
-                .iter()
-                .filter(|(at, _)| *at == nth)
-                .for_each(|(_, token)| token.cancel());
-            let way = state
-                .rules
-                .iter_mut()
-                .find_map(|(when, way)| when.meets(nth, &call).then_some(*way));
-            match way {
-                None => Some(act(state, target)),
-                Some(Way::Refuse(fault)) => Some(Err((
-                    fault,
-                    "the engine was told to refuse this".to_owned(),
-                ))),
-                Some(Way::Hang) => None,
-                Some(Way::Late(after)) => {
-                    let engine = Arc::downgrade(&self.state);
-                    state.late.spawn(async move {
-                        sleep(after).await;
-                        if let Some(engine) = engine.upgrade() {
-                            let _ = act(&mut lock(&engine), &call.target);
-                        }
-                    });
-                    None
-                }
-            }
+        let Some(reply) = self.dispatch(action, target, execute) else {
+            return pending().await;
         };
-        match answer {
-            Some(answer) => {
-                sleep(LATENCY).await;
-                answer.map_err(|(fault, said)| RuntimeError {
-                    op,
-                    target: target.to_owned(),
-                    said,
-                    fault,
-                })
+
+        sleep(CALL_LATENCY).await;
+        reply.map_err(|refusal| refusal.into_error(action, target))
+    }
+
+    /// Records a call, and executes it unless a rule makes it fail. `None` if it never gets an answer.
+    fn dispatch<T>(
+        &self,
+        action: &'static str,
+        target: &str,
+        execute: impl FnOnce(&mut State, &str) -> Reply<T> + Send + 'static,
+    ) -> Option<Reply<T>> {
+        let mut state = self.state();
+        let call = Call {
+            op: action,
+            target: target.to_owned(),
+        };
+        let number = state.record_call(call.clone());
+
+        match state.failure_mode(number, &call) {
+            None => Some(execute(&mut state, target)),
+            Some(Way::Refuse(kind)) => Some(Err(Refusal::new(
+                kind,
+                "the engine was told to refuse this",
+            ))),
+            Some(Way::Hang) => None,
+            Some(Way::Late(delay)) => {
+                let weak_state: Weak<Mutex<State>> = Arc::downgrade(&self.state);
+                state.delayed_calls.spawn(async move {
+                    sleep(delay).await;
+                    if let Some(state) = weak_state.upgrade() {
+                        let _ = execute(&mut lock(&state), &call.target);
+                    }
+                });
+                None
             }
-            None => pending().await,
         }
     }
 }
@@ -312,220 +291,189 @@ impl FakeEngine {
 #[async_trait]
 impl Runtime for FakeEngine {
     async fn engine(&self) -> Result<Engine> {
-        let about = Engine {
+        let info = Engine {
             name: "Fake 1.0".into(),
             api: "1.41".into(),
             cgroup_version: "1".into(),
             arch: "amd64".into(),
             host: Host::default(),
         };
-        self.call("reach", "the container engine", move |_, _| Ok(about))
+        self.call("reach", "the container engine", move |_, _| Ok(info))
             .await
     }
 
     async fn containers(&self, labels: &[String]) -> Result<Vec<Container>> {
         let labels = labels.to_vec();
         self.call("list containers", "", move |state, _| {
-            Ok(state.containers(&labels))
+            Ok(state.list_containers(&labels))
         })
         .await
     }
+
     async fn container(&self, name: &str) -> Result<Container> {
         self.call("inspect container", name, |state, name| {
-            Ok(state.made(name)?.shown.clone())
+            Ok(state.container_mut(name)?.info.clone())
         })
         .await
     }
+
     async fn create(&self, spec: &ContainerSpec) -> Result<()> {
-        let owned = spec.clone();
+        let owned_spec = spec.clone();
         self.call("create container", &spec.name, |state, _| {
-            state.create(owned)
+            state.create_container(owned_spec)
         })
         .await
     }
+
     async fn start(&self, name: &str) -> Result<()> {
-        self.call("start container", name, State::start).await
+        self.call("start container", name, State::start_container)
+            .await
     }
+
     async fn signal(&self, name: &str, signal: &str) -> Result<()> {
-        let kills = signal == "SIGKILL";
+        let is_kill = signal == "SIGKILL";
         self.call("signal container", name, move |state, name| {
-            let made = state.running(name)?;
-            if kills {
-                made.end(137, "");
+            let container = state.running_container_mut(name)?;
+            if is_kill {
+                container.exit(SIGKILL_EXIT_CODE, "");
             }
             Ok(())
         })
         .await
     }
+
     async fn stop(&self, name: &str, _grace: Duration) -> Result<()> {
         self.call("stop container", name, |state, name| {
-            let made = state.made(name)?;
-            if made.runs() {
-                made.end(0, "");
+            let container = state.container_mut(name)?;
+            if container.is_running() {
+                container.exit(0, "");
             }
             Ok(())
         })
         .await
     }
+
     /// Only the state changes: the processes keep running, but no test uses them while the container is frozen.
     async fn pause(&self, name: &str) -> Result<()> {
         self.call("pause container", name, |state, name| {
-            state.running(name)?.shown.state = "paused".into();
+            state.running_container_mut(name)?.info.state = "paused".into();
             Ok(())
         })
         .await
     }
+
     async fn resume(&self, name: &str) -> Result<()> {
         self.call("resume container", name, |state, name| {
-            let made = state.made(name)?;
-            if made.shown.state == "paused" {
-                made.shown.state = "running".into();
+            let container = state.container_mut(name)?;
+            if container.info.state == "paused" {
+                container.info.state = "running".into();
             }
             Ok(())
         })
         .await
     }
+
     async fn remove(&self, name: &str) -> Result<()> {
         self.call("remove container", name, |state, name| {
             state.containers.remove(name);
-            state.volumes.retain(|_, (_, of)| of != name);
+            state.volumes.retain(|_, volume| volume.container != name);
             Ok(())
         })
         .await
     }
+
     async fn logs(&self, name: &str, lines: usize) -> Result<String> {
         self.call("read log", name, move |state, name| {
-            Ok(last_lines(&state.made(name)?.log, lines))
+            Ok(last_lines(&state.container_mut(name)?.log, lines))
         })
         .await
     }
 
     async fn put(&self, name: &str, tar: Tar) -> Result<()> {
         self.call("write files", name, |state, name| {
-            let made = state.made(name)?;
-            made.files.extend(
-                tar.read()
-                    .and_then(|tar| files(&tar))
-                    .map_err(|e| (Fault::Other, e.to_string()))?,
-            );
+            let container = state.container_mut(name)?;
+            container.files.extend(read_files(&tar.read()?)?);
             Ok(())
         })
         .await
     }
-    async fn get(&self, name: &str, path: &str, to: &mut (dyn Write + Send)) -> Result<()> {
+
+    async fn get(&self, name: &str, path: &str, writer: &mut (dyn Write + Send)) -> Result<()> {
+        let action = "read files";
         let path = path.to_owned();
         let tar = self
-            .call("read files", name, move |state, name| {
-                state.get(name, &path)
+            .call(action, name, move |state, name| {
+                state.container_mut(name)?.pack(&path)
             })
             .await?;
-        let failed = |e: io::Error| RuntimeError {
-            op: "read files",
-            target: name.to_owned(),
-            said: e.to_string(),
-            fault: Fault::Other,
-        };
-        to.write_all(&tar).map_err(failed)
+
+        writer
+            .write_all(&tar)
+            .map_err(|error| Refusal::from(error).into_error(action, name))
     }
+
     async fn exec(&self, name: &str, argv: &[String]) -> Result<Exec> {
-        let (argv, program) = (argv.to_vec(), self.program.clone());
-        self.call("exec", name, |state, name| state.exec(name, argv, program))
-            .await
-    }
-    async fn exec_code(&self, id: &str) -> Result<Option<i64>> {
-        self.call("inspect exec", id, |state, id| {
-            let code = id.parse::<usize>().ok().and_then(|at| state.execs.get(at));
-            Ok(*lock(code.ok_or_else(|| no_such("exec", id))?))
+        let argv = argv.to_vec();
+        let program = self.program.clone();
+        self.call("exec", name, |state, name| {
+            state.start_process(name, argv, program)
         })
         .await
+    }
+
+    async fn exec_code(&self, id: &str) -> Result<Option<i64>> {
+        self.call("inspect exec", id, |state, id| state.exec_exit_code(id))
+            .await
     }
 
     async fn networks(&self, labels: &[String]) -> Result<Vec<Network>> {
         let labels = labels.to_vec();
         self.call("list networks", "", move |state, _| {
-            Ok(state.networks(&labels))
+            Ok(state.list_networks(&labels))
         })
         .await
     }
+
     async fn create_network(&self, spec: &NetworkSpec) -> Result<()> {
-        let owned = spec.clone();
-        self.call("create network", &spec.name, move |state, name| {
-            if state.networks.contains_key(name) {
-                return Err((
-                    Fault::NameTaken,
-                    format!("network with name {name} already exists"),
-                ));
-            }
-            if state.networks.values().any(|n| n.subnet == owned.subnet) {
-                return Err((
-                    Fault::SubnetTaken,
-                    "Pool overlaps with other one on this address space".into(),
-                ));
-            }
-            state.networks.insert(name.to_owned(), owned);
-            Ok(())
+        let owned_spec = spec.clone();
+        self.call("create network", &spec.name, |state, _| {
+            state.create_network(owned_spec)
         })
         .await
     }
+
     async fn remove_network(&self, name: &str) -> Result<()> {
-        self.call("remove network", name, |state, name| {
-            let uses = |c: &Made| {
-                c.network
-                    .as_ref()
-                    .is_some_and(|(network, _)| network == name)
-            };
-            if state.containers.values().any(uses) {
-                return Err((
-                    Fault::Other,
-                    format!("error while removing network: network {name} has active endpoints"),
-                ));
-            }
-            state.networks.remove(name);
-            Ok(())
-        })
-        .await
+        self.call("remove network", name, State::remove_network)
+            .await
     }
+
     async fn volumes(&self, labels: &[String]) -> Result<Vec<Volume>> {
         let labels = labels.to_vec();
         self.call("list volumes", "", move |state, _| {
-            Ok(state.volumes(&labels))
+            Ok(state.list_volumes(&labels))
         })
         .await
     }
+
     async fn remove_volume(&self, name: &str) -> Result<()> {
-        self.call("remove volume", name, |state, name| {
-            if state
-                .volumes
-                .get(name)
-                .is_some_and(|(_, of)| state.containers.contains_key(of))
-            {
-                return Err((Fault::Other, format!("remove {name}: volume is in use")));
-            }
-            state.volumes.remove(name);
-            Ok(())
-        })
-        .await
+        self.call("remove volume", name, State::remove_volume).await
     }
 
     async fn images(&self, labels: &[String]) -> Result<Vec<Image>> {
         let labels = labels.to_vec();
         self.call("list images", "", move |state, _| {
-            Ok(state
-                .images
-                .values()
-                .map(|(image, _)| image)
-                .filter(|i| carries(&i.labels, &labels))
-                .cloned()
-                .collect())
+            Ok(state.list_images(&labels))
         })
         .await
     }
+
     async fn image(&self, name: &str) -> Result<Option<Image>> {
         self.call("inspect image", name, |state, name| {
-            Ok(state.images.get(name).map(|(image, _)| image.clone()))
+            Ok(state.images.get(name).map(|image| image.info.clone()))
         })
         .await
     }
+
     async fn load(&self, archive: &Path) -> Result<()> {
         let name = archive.file_stem().unwrap_or_default().to_string_lossy();
         self.call("load image", &name, |state, name| {
@@ -534,6 +482,7 @@ impl Runtime for FakeEngine {
         })
         .await
     }
+
     async fn build(&self, name: &str, _context: Tar) -> Result<String> {
         self.call("build image", name, |state, name| {
             state.add_image(name, Labels::new(), Files::new());
@@ -541,17 +490,11 @@ impl Runtime for FakeEngine {
         })
         .await
     }
-    async fn pull(&self, name: &str, _progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
-        self.call("pull image", name, |state, name| {
-            let files = state
-                .registry
-                .get(name)
-                .ok_or_else(|| (Fault::NotFound, format!("manifest for {name} not found")))?;
-            state.add_image(name, Labels::new(), files.clone());
-            Ok(())
-        })
-        .await
+
+    async fn pull(&self, name: &str, _on_progress: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
+        self.call("pull image", name, State::pull_image).await
     }
+
     async fn remove_image(&self, name: &str) -> Result<()> {
         self.call("remove image", name, |state, name| {
             state.images.remove(name);
@@ -561,79 +504,80 @@ impl Runtime for FakeEngine {
     }
 }
 
-impl Made {
-    fn runs(&self) -> bool {
-        self.shown.state == "running"
+/// An error of the engine, without the action and its target.
+struct Refusal {
+    kind: Fault,
+    message: String,
+}
+
+impl Refusal {
+    fn new(kind: Fault, message: impl Into<String>) -> Self {
+        Self {
+            kind,
+            message: message.into(),
+        }
     }
 
-    fn end(&mut self, code: i64, log: &str) {
-        (self.shown.state, self.shown.exit_code) = ("exited".into(), Some(code));
-        self.log.push_str(log);
-        self.processes = JoinSet::new();
+    fn no_such(object: &str, name: &str) -> Self {
+        Self::new(Fault::NotFound, format!("No such {object}: {name}"))
+    }
+
+    fn into_error(self, action: &'static str, target: &str) -> RuntimeError {
+        RuntimeError {
+            op: action,
+            target: target.to_owned(),
+            said: self.message,
+            fault: self.kind,
+        }
     }
 }
 
-impl State {
-    fn containers(&self, labels: &[String]) -> Vec<Container> {
-        self.containers
-            .values()
-            .map(|made| &made.shown)
-            .filter(|c| carries(&c.labels, labels))
-            .cloned()
-            .collect()
+impl From<io::Error> for Refusal {
+    fn from(error: io::Error) -> Self {
+        Self::new(Fault::Other, error.to_string())
     }
+}
 
-    fn networks(&self, labels: &[String]) -> Vec<Network> {
-        let shown = |n: &NetworkSpec| Network {
-            name: n.name.clone(),
-            labels: n.labels.clone(),
-            subnet: Some(n.subnet.to_string()),
-        };
-        self.networks
-            .values()
-            .filter(|n| carries(&n.labels, labels))
-            .map(shown)
-            .collect()
-    }
+struct FailureRule {
+    calls: When,
+    mode: Way,
+}
 
-    fn volumes(&self, labels: &[String]) -> Vec<Volume> {
-        self.volumes
-            .values()
-            .map(|(volume, _)| volume)
-            .filter(|v| carries(&v.labels, labels))
-            .cloned()
-            .collect()
-    }
+struct Cancellation {
+    call_number: usize,
+    token: CancellationToken,
+}
 
-    fn create(&mut self, spec: ContainerSpec) -> Answer<()> {
-        let Some((_, files)) = self.images.get(&spec.image) else {
-            return Err(no_such("image", &spec.image));
-        };
-        if self.containers.contains_key(&spec.name) {
-            let said = format!(
-                "Conflict. The container name \"/{}\" is already in use by container \"0a1b\"",
-                spec.name
-            );
-            return Err((Fault::NameTaken, said));
-        }
-        if let Some((network, _)) = spec
-            .network
-            .as_ref()
-            .filter(|(name, _)| !self.networks.contains_key(name))
-        {
-            return Err((Fault::NotFound, format!("network {network} not found")));
-        }
-        for (at, _) in spec.volumes.iter().enumerate() {
-            let volume = Volume {
-                name: format!("{}-{at}", spec.name),
-                labels: spec.labels.clone(),
-            };
-            self.volumes
-                .insert(volume.name.clone(), (volume, spec.name.clone()));
-        }
-        let shown = Container {
+#[derive(Clone)]
+struct EarlyExit {
+    code: i64,
+    log: String,
+}
+
+struct FakeImage {
+    info: Image,
+    files: Files,
+}
+
+struct FakeVolume {
+    info: Volume,
+    /// The container that it belongs to.
+    container: String,
+}
+
+struct FakeContainer {
+    info: Container,
+    network: Option<(String, Ipv4Addr)>,
+    log: String,
+    files: Files,
+    processes: JoinSet<()>,
+}
+
+impl FakeContainer {
+    fn new(spec: ContainerSpec, files: Files) -> Self {
+        let info = Container {
             id: String::new(),
-            name: spec.name.clone(),
+            name: spec.name,
             labels: spec.labels,
             image: spec.image,
             state: "created".into(),
@@ -641,140 +585,336 @@ impl State {
             address: spec.network.as_ref().map(|(_, address)| *address),
             ports: spec.ports,
         };
-        let made = Made {
-            shown,
+        Self {
+            info,
             network: spec.network,
             log: String::new(),
-            files: files.clone(),
+            files,
             processes: JoinSet::new(),
-        };
-        self.containers.insert(spec.name, made);
-        Ok(())
+        }
     }
 
-    fn start(&mut self, name: &str) -> Answer<()> {
-        let made = self
-            .containers
-            .get(name)
-            .ok_or_else(|| no_such("container", name))?;
-        if made.runs() {
-            return Ok(());
-        }
-        for other in self.containers.values().filter(|c| c.runs()) {
-            if let Some(port) = made
-                .shown
-                .ports
-                .values()
-                .find(|p| other.shown.ports.values().any(|o| o == *p))
-            {
-                let said = format!(
+    fn is_running(&self) -> bool {
+        self.info.state == "running"
+    }
+
+    fn is_in_network(&self, name: &str) -> bool {
+        self.network
+            .as_ref()
+            .is_some_and(|(network, _)| network == name)
+    }
+
+    fn uses_host_port(&self, port: u16) -> bool {
+        self.info.ports.values().any(|used| *used == port)
+    }
+
+    /// Fails if both need the same host port or the same address.
+    fn check_no_conflict(&self, other: &Self) -> Reply<()> {
+        for &port in self.info.ports.values() {
+            if other.uses_host_port(port) {
+                let message = format!(
                     "driver failed: Bind for 127.0.0.1:{port} failed: port is already allocated"
                 );
-                return Err((Fault::PortTaken, said));
-            }
-            if made.network.is_some() && made.network == other.network {
-                return Err((Fault::Other, "Address already in use".into()));
+                return Err(Refusal::new(Fault::PortTaken, message));
             }
         }
-        let doom = self.doomed.get(name).cloned();
-        let made = self.made(name)?;
-        made.shown.state = "running".into();
-        if let Some((code, log)) = doom {
-            made.end(code, &log);
+
+        if self.network.is_some() && self.network == other.network {
+            return Err(Refusal::new(Fault::Other, "Address already in use"));
         }
         Ok(())
     }
 
-    fn get(&mut self, name: &str, path: &str) -> Answer<Vec<u8>> {
-        let files = &self.made(name)?.files;
-        let missing = || {
-            (
-                Fault::NotFound,
-                format!("Could not find the file {path} in container {name}"),
-            )
-        };
-        if let Some(dir) = path.strip_suffix("/.") {
-            let there = files
-                .keys()
-                .any(|file| file.starts_with(&format!("{dir}/")));
-            return if there {
-                Ok(Vec::from(*b"what is in it"))
-            } else {
-                Err(missing())
-            };
-        }
-        let bytes = files.get(path).ok_or_else(missing)?;
-        // paths in the archive are relative to the parent folder, as with Docker
-        let packed =
-            Tar::of_file(path.rsplit('/').next().unwrap_or(path), 0o644, bytes).and_then(Tar::read);
-        packed.map_err(|e| (Fault::Other, e.to_string()))
+    fn exit(&mut self, code: i64, log: &str) {
+        self.info.state = "exited".into();
+        self.info.exit_code = Some(code);
+        self.log.push_str(log);
+        // dropping the old set aborts its processes
+        self.processes = JoinSet::new();
     }
 
-    fn exec(&mut self, name: &str, argv: Vec<String>, program: Arc<dyn Program>) -> Answer<Exec> {
-        let id = self.execs.len().to_string();
-        let made = self.running(name)?;
-        let (input, theirs_in) = duplex(PIPE);
-        let (theirs_out, output) = duplex(PIPE);
+    /// An archive with the file at `path`. For a folder, `DIR/.`, it is only a placeholder.
+    fn pack(&self, path: &str) -> Reply<Vec<u8>> {
+        if let Some(dir) = path.strip_suffix("/.") {
+            let prefix = format!("{dir}/");
+            if self.files.keys().any(|file| file.starts_with(&prefix)) {
+                return Ok(b"what is in it".to_vec());
+            }
+        } else if let Some(bytes) = self.files.get(path) {
+            // paths in the archive are relative to the parent folder, as with Docker
+            let file_name = path.rsplit('/').next().unwrap_or(path);
+            return Ok(Tar::of_file(file_name, 0o644, bytes)?.read()?);
+        }
+
+        let name = &self.info.name;
+        let message = format!("Could not find the file {path} in container {name}");
+        Err(Refusal::new(Fault::NotFound, message))
+    }
+}
+
+#[derive(Default)]
+struct State {
+    containers: BTreeMap<String, FakeContainer>,
+    networks: BTreeMap<String, NetworkSpec>,
+    volumes: BTreeMap<String, FakeVolume>,
+    images: BTreeMap<String, FakeImage>,
+    registry: BTreeMap<String, Files>,
+    /// By the name of the container.
+    early_exits: BTreeMap<String, EarlyExit>,
+    /// The id of an exec is its index.
+    exec_exit_codes: Vec<Arc<Mutex<Option<i64>>>>,
+    calls: Vec<Call>,
+    failure_rules: Vec<FailureRule>,
+    cancellations: Vec<Cancellation>,
+    /// Calls that are executed after their caller has gone.
+    delayed_calls: JoinSet<()>,
+}
+
+impl State {
+    /// Returns the number of the call, from 1.
+    fn record_call(&mut self, call: Call) -> usize {
+        self.calls.push(call);
+        let number = self.calls.len();
+
+        for cancellation in &self.cancellations {
+            if cancellation.call_number == number {
+                cancellation.token.cancel();
+            }
+        }
+        number
+    }
+
+    fn failure_mode(&mut self, number: usize, call: &Call) -> Option<Way> {
+        for rule in &mut self.failure_rules {
+            if rule.calls.claim(number, call) {
+                return Some(rule.mode);
+            }
+        }
+        None
+    }
+
+    fn list_containers(&self, filters: &[String]) -> Vec<Container> {
+        self.containers
+            .values()
+            .filter(|container| matches_filters(&container.info.labels, filters))
+            .map(|container| container.info.clone())
+            .collect()
+    }
+
+    fn container_mut(&mut self, name: &str) -> Reply<&mut FakeContainer> {
+        self.containers
+            .get_mut(name)
+            .ok_or_else(|| Refusal::no_such("container", name))
+    }
+
+    fn running_container_mut(&mut self, name: &str) -> Reply<&mut FakeContainer> {
+        let container = self.container_mut(name)?;
+        if !container.is_running() {
+            let message = format!("Container {name} is not running");
+            return Err(Refusal::new(Fault::Other, message));
+        }
+        Ok(container)
+    }
+
+    fn create_container(&mut self, spec: ContainerSpec) -> Reply<()> {
+        let name = spec.name.clone();
+        let Some(image) = self.images.get(&spec.image) else {
+            return Err(Refusal::no_such("image", &spec.image));
+        };
+        if self.containers.contains_key(&name) {
+            let message = format!(
+                "Conflict. The container name \"/{name}\" is already in use by container \"0a1b\""
+            );
+            return Err(Refusal::new(Fault::NameTaken, message));
+        }
+        if let Some((network, _)) = &spec.network
+            && !self.networks.contains_key(network)
+        {
+            let message = format!("network {network} not found");
+            return Err(Refusal::new(Fault::NotFound, message));
+        }
+
+        for index in 0..spec.volumes.len() {
+            let info = Volume {
+                name: format!("{name}-{index}"),
+                labels: spec.labels.clone(),
+            };
+            let volume = FakeVolume {
+                info,
+                container: name.clone(),
+            };
+            self.volumes.insert(volume.info.name.clone(), volume);
+        }
+
+        let container = FakeContainer::new(spec, image.files.clone());
+        self.containers.insert(name, container);
+        Ok(())
+    }
+
+    fn start_container(&mut self, name: &str) -> Reply<()> {
+        let Some(container) = self.containers.get(name) else {
+            return Err(Refusal::no_such("container", name));
+        };
+        if container.is_running() {
+            return Ok(());
+        }
+        for other in self.containers.values().filter(|other| other.is_running()) {
+            container.check_no_conflict(other)?;
+        }
+
+        let early_exit = self.early_exits.get(name).cloned();
+        let container = self.container_mut(name)?;
+        container.info.state = "running".into();
+        if let Some(exit) = early_exit {
+            container.exit(exit.code, &exit.log);
+        }
+        Ok(())
+    }
+
+    fn start_process(
+        &mut self,
+        name: &str,
+        argv: Vec<String>,
+        program: Arc<dyn Program>,
+    ) -> Reply<Exec> {
+        let id = self.exec_exit_codes.len().to_string();
+        let container = self.running_container_mut(name)?;
+
+        let (input_writer, input_reader) = duplex(PIPE_BUFFER_BYTES);
+        let (output_writer, output_reader) = duplex(PIPE_BUFFER_BYTES);
         let process = Process {
             container: name.to_owned(),
-            address: made.shown.address,
+            address: container.info.address,
             argv,
-            input: theirs_in,
-            output: theirs_out,
+            input: input_reader,
+            output: output_writer,
         };
-        let code = Arc::new(Mutex::new(None));
-        let ended = code.clone();
-        made.processes.spawn(async move {
+
+        let exit_code = Arc::new(Mutex::new(None));
+        let shared_exit_code = exit_code.clone();
+        container.processes.spawn(async move {
             let code = program.run(process).await;
-            *lock(&ended) = Some(code);
+            *lock(&shared_exit_code) = Some(code);
         });
-        self.execs.push(code);
-        let output = ReaderStream::with_capacity(output, PIPE)
-            .map(|piece| Ok((Pipe::Out, piece.unwrap_or_default())));
+        self.exec_exit_codes.push(exit_code);
+
+        let output = ReaderStream::with_capacity(output_reader, PIPE_BUFFER_BYTES)
+            .map(|chunk| Ok((Pipe::Out, chunk.unwrap_or_default())));
         Ok(Exec {
             id,
-            input: Box::pin(input),
+            input: Box::pin(input_writer),
             output: output.boxed(),
         })
     }
 
-    fn add_image(&mut self, name: &str, labels: Labels, files: Files) {
-        let id = format!("sha256:{}", self.images.len());
-        let arch = labels.get("arch").cloned().unwrap_or_default();
-        let image = Image {
-            id,
-            tags: vec![name.to_owned()],
-            labels,
-            created: 0,
-            arch,
-        };
-        self.images.insert(name.to_owned(), (image, files));
-    }
-
-    fn made(&mut self, name: &str) -> Answer<&mut Made> {
-        self.containers
-            .get_mut(name)
-            .ok_or_else(|| no_such("container", name))
-    }
-
-    fn running(&mut self, name: &str) -> Answer<&mut Made> {
-        let made = self.made(name)?;
-        if made.runs() {
-            Ok(made)
-        } else {
-            Err((Fault::Other, format!("Container {name} is not running")))
+    fn exec_exit_code(&self, id: &str) -> Reply<Option<i64>> {
+        let index = id.parse::<usize>().ok();
+        match index.and_then(|index| self.exec_exit_codes.get(index)) {
+            Some(exit_code) => Ok(*lock(exit_code)),
+            None => Err(Refusal::no_such("exec", id)),
         }
     }
+
+    fn list_networks(&self, filters: &[String]) -> Vec<Network> {
+        self.networks
+            .values()
+            .filter(|spec| matches_filters(&spec.labels, filters))
+            .map(|spec| Network {
+                name: spec.name.clone(),
+                labels: spec.labels.clone(),
+                subnet: Some(spec.subnet.to_string()),
+            })
+            .collect()
+    }
+
+    fn create_network(&mut self, spec: NetworkSpec) -> Reply<()> {
+        if self.networks.contains_key(&spec.name) {
+            let message = format!("network with name {} already exists", spec.name);
+            return Err(Refusal::new(Fault::NameTaken, message));
+        }
+        if self
+            .networks
+            .values()
+            .any(|other| other.subnet == spec.subnet)
+        {
+            let message = "Pool overlaps with other one on this address space";
+            return Err(Refusal::new(Fault::SubnetTaken, message));
+        }
+
+        self.networks.insert(spec.name.clone(), spec);
+        Ok(())
+    }
+
+    fn remove_network(&mut self, name: &str) -> Reply<()> {
+        if self
+            .containers
+            .values()
+            .any(|container| container.is_in_network(name))
+        {
+            let message =
+                format!("error while removing network: network {name} has active endpoints");
+            return Err(Refusal::new(Fault::Other, message));
+        }
+
+        self.networks.remove(name);
+        Ok(())
+    }
+
+    fn list_volumes(&self, filters: &[String]) -> Vec<Volume> {
+        self.volumes
+            .values()
+            .filter(|volume| matches_filters(&volume.info.labels, filters))
+            .map(|volume| volume.info.clone())
+            .collect()
+    }
+
+    fn remove_volume(&mut self, name: &str) -> Reply<()> {
+        if let Some(volume) = self.volumes.get(name)
+            && self.containers.contains_key(&volume.container)
+        {
+            let message = format!("remove {name}: volume is in use");
+            return Err(Refusal::new(Fault::Other, message));
+        }
+
+        self.volumes.remove(name);
+        Ok(())
+    }
+
+    fn list_images(&self, filters: &[String]) -> Vec<Image> {
+        self.images
+            .values()
+            .filter(|image| matches_filters(&image.info.labels, filters))
+            .map(|image| image.info.clone())
+            .collect()
+    }
+
+    fn add_image(&mut self, name: &str, labels: Labels, files: Files) {
+        let info = Image {
+            id: format!("sha256:{}", self.images.len()),
+            tags: vec![name.to_owned()],
+            arch: labels.get("arch").cloned().unwrap_or_default(),
+            labels,
+            created: 0,
+        };
+        self.images
+            .insert(name.to_owned(), FakeImage { info, files });
+    }
+
+    fn pull_image(&mut self, name: &str) -> Reply<()> {
+        let Some(files) = self.registry.get(name).cloned() else {
+            let message = format!("manifest for {name} not found");
+            return Err(Refusal::new(Fault::NotFound, message));
+        };
+
+        self.add_image(name, Labels::new(), files);
+        Ok(())
+    }
 }
 
-/// Whether `labels` contain all of `wanted`, each `key` or `key=value`.
-fn carries(labels: &Labels, wanted: &[String]) -> bool {
-    wanted.iter().all(|wanted| match wanted.split_once('=') {
-        Some((key, value)) => labels.get(key).is_some_and(|v| v == value),
-        None => labels.contains_key(wanted),
+/// A filter is `key` or `key=value`.
+fn matches_filters(labels: &Labels, filters: &[String]) -> bool {
+    filters.iter().all(|filter| match filter.split_once('=') {
+        Some((key, expected)) => labels.get(key).is_some_and(|value| value == expected),
+        None => labels.contains_key(filter),
     })
-}
-
-fn no_such(what: &str, name: &str) -> (Fault, String) {
-    (Fault::NotFound, format!("No such {what}: {name}"))
 }

@@ -1,25 +1,17 @@
 //! What a node image has besides the files of `images/`: enabled and masked systemd units, programs, the entry point.
 
-/// Increased when `node.rs` changes what is built.
-const RECIPE: &str = "1";
+/// Increased when `node.rs`, `pod_images.rs` or `image_store.rs` changes what is built.
+const RECIPE_VERSION: &str = "1";
 
-/// Systemd units that start with a node, by the target that wants them.
-pub(crate) const ENABLED: &[(&str, &str)] = &[
-    (
-        "multi-user.target.wants",
-        "/etc/systemd/system/kubelet.service",
-    ),
-    (
-        "multi-user.target.wants",
-        "/etc/systemd/system/pod-network.service",
-    ),
-    (
-        "multi-user.target.wants",
-        "/etc/systemd/system/containerd.service",
-    ),
+/// The folder with links to the units that start with a node.
+pub(super) const WANTED_UNITS_DIR: &str = "multi-user.target.wants";
+pub(super) const ENABLED_UNITS: &[&str] = &[
+    "/etc/systemd/system/kubelet.service",
+    "/etc/systemd/system/pod-network.service",
+    "/etc/systemd/system/containerd.service",
 ];
 /// Units that are useless in a container: logins, consoles, maintenance, the host's hardware.
-pub(crate) const MASKED: &[&str] = &[
+pub(super) const MASKED_UNITS: &[&str] = &[
     "systemd-logind.service",
     "getty@.service",
     "getty-static.service",
@@ -51,19 +43,28 @@ pub(crate) const MASKED: &[&str] = &[
     "systemd-update-done.service",
 ];
 /// Kubernetes binaries in the node itself.
-pub(crate) const NODE_BINARIES: &[&str] = &["kubeadm", "kubelet", "kubectl"];
+pub(super) const KUBERNETES_TOOLS: &[&str] = &["kubeadm", "kubelet", "kubectl"];
 /// etcd's tools in the node itself, to list members without a pod.
-pub(crate) const ETCD_BINARIES: &[&str] = &["etcdctl", "etcdutl"];
-pub(crate) const ENTRYPOINT: [&str; 2] = ["/usr/local/bin/entrypoint", "/sbin/init"];
+pub(super) const ETCD_TOOLS: &[&str] = &["etcdctl", "etcdutl"];
+pub(super) const ENTRYPOINT: [&str; 2] = ["/usr/local/bin/entrypoint", "/sbin/init"];
 /// The signal that makes systemd shut down.
-pub(crate) const STOP_SIGNAL: &str = "SIGRTMIN+3";
+pub(super) const STOP_SIGNAL: &str = "SIGRTMIN+3";
 
 /// Everything in this file that affects the image, for its digest.
-pub(crate) fn inputs() -> String {
-    let enabled: Vec<String> = ENABLED
+pub(super) fn digest_input() -> String {
+    let enabled_units: Vec<String> = ENABLED_UNITS
         .iter()
-        .map(|(target, unit)| format!("{target}/{unit}"))
+        .map(|unit| format!("{WANTED_UNITS_DIR}/{unit}"))
         .collect();
-    let lists = [&ENTRYPOINT, MASKED, NODE_BINARIES, ETCD_BINARIES].map(|list| list.join(","));
-    [RECIPE, STOP_SIGNAL, &enabled.join(","), &lists.join(";")].join(";")
+
+    let parts = [
+        RECIPE_VERSION.to_owned(),
+        STOP_SIGNAL.to_owned(),
+        enabled_units.join(","),
+        ENTRYPOINT.join(","),
+        MASKED_UNITS.join(","),
+        KUBERNETES_TOOLS.join(","),
+        ETCD_TOOLS.join(","),
+    ];
+    parts.join(";")
 }

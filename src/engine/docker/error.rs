@@ -1,0 +1,148 @@
+//! Classifies the errors of Docker's API.
+
+use std::error::Error;
+
+use bollard::errors::Error as ApiError;
+
+use crate::engine::error::{Fault, Result, RuntimeError};
+
+impl From<ApiError> for RuntimeError {
+    fn from(error: ApiError) -> Self {
+        match &error {
+            ApiError::DockerResponseServerError {
+                status_code,
+                message,
+            } => Self::new(classify_response(*status_code, message), message.clone()),
+            ApiError::SocketNotFoundError(path) => {
+                Self::new(Fault::Unreachable, format!("no socket at {path}"))
+            }
+            ApiError::RequestTimeoutError => Self::new(Fault::Late, error.to_string()),
+            ApiError::HyperLegacyError { .. }
+            | ApiError::HyperResponseError { .. }
+            | ApiError::IOError { .. } => {
+                Self::new(Fault::Unreachable, describe_with_causes(&error))
+            }
+            _ => Self::new(Fault::Other, describe_with_causes(&error)),
+        }
+    }
+}
+
+/// Converts the error of a request that is only one part of an engine call, and so names its own action.
+pub(super) fn with_action(
+    action: &'static str,
+    target: &str,
+) -> impl FnOnce(ApiError) -> RuntimeError {
+    move |error| RuntimeError::from(error).with_action(action, target)
+}
+
+/// Removing something that does not exist succeeds.
+pub(super) fn ignore_not_found<T>(removal: Result<T, ApiError>) -> Result<()> {
+    match removal.map_err(RuntimeError::from) {
+        Err(error) if !error.is(Fault::NotFound) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Goes by the status and, where the engine only returns 500, by the text: Docker 20.10 and 28, Podman 5.
+fn classify_response(status: u16, message: &str) -> Fault {
+    const NOT_FOUND: &[&str] = &["No such", "no such", "not found", "Could not find the file"];
+    const NAME_CONFLICT: &[&str] = &[
+        "is already in use by container",
+        "network with name",
+        "already exists",
+    ];
+    const PORT_TAKEN: &[&str] = &["port is already allocated", "address already in use"];
+    const SUBNET_TAKEN: &[&str] = &[
+        "Pool overlaps",
+        "overlaps with existing",
+        "non-overlapping IPv4 address pool",
+        "invalid pool request",
+        "is already used on the host",
+    ];
+
+    let is_name_conflict = status == 409 && contains_any(message, NAME_CONFLICT);
+    let is_address_conflict = message.contains("Address already in use, requested ip");
+
+    if status == 404 && contains_any(message, NOT_FOUND) {
+        Fault::NotFound
+    } else if is_name_conflict || message.contains("that name is already in use") {
+        Fault::NameTaken
+    } else if contains_any(message, PORT_TAKEN) && !is_address_conflict {
+        Fault::PortTaken
+    } else if contains_any(message, SUBNET_TAKEN) {
+        Fault::SubnetTaken
+    } else {
+        Fault::Other
+    }
+}
+
+pub(super) fn contains_any(message: &str, phrases: &[&str]) -> bool {
+    phrases.iter().any(|phrase| message.contains(phrase))
+}
+
+fn describe_with_causes(error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    let mut next_cause = error.source();
+    while let Some(cause) = next_cause {
+        let cause_text = cause.to_string();
+        if !text.contains(&cause_text) {
+            text = format!("{text}: {cause_text}");
+        }
+        next_cause = cause.source();
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn responses_are_classified_by_what_the_caller_can_do() {
+        let cases = [
+            (404, "No such container: x", Fault::NotFound),
+            (404, "network x not found", Fault::NotFound),
+            (
+                404,
+                "Could not find the file /a/b in container x",
+                Fault::NotFound,
+            ),
+            (
+                409,
+                r#"Conflict. The container name "/x" is already in use by container "ab""#,
+                Fault::NameTaken,
+            ),
+            (409, "network with name x already exists", Fault::NameTaken),
+            (
+                500,
+                "driver failed programming external connectivity: Bind for 127.0.0.1:80 failed: port is already allocated",
+                Fault::PortTaken,
+            ),
+            (
+                500,
+                "Error starting userland proxy: listen tcp4 127.0.0.1:80: bind: address already in use",
+                Fault::PortTaken,
+            ),
+            (
+                403,
+                "Pool overlaps with other one on this address space",
+                Fault::SubnetTaken,
+            ),
+            (
+                500,
+                r#"creating container storage: the container name "x" is already in use by ab: that name is already in use"#,
+                Fault::NameTaken,
+            ),
+            (
+                500,
+                "subnet 10.1.0.0/16 is already used on the host or by another config",
+                Fault::SubnetTaken,
+            ),
+            (500, "something new", Fault::Other),
+        ];
+
+        for (status, message, expected) in cases {
+            assert_eq!(classify_response(status, message), expected, "{message}");
+        }
+    }
+}

@@ -1,0 +1,202 @@
+//! Translates joinder's specifications into requests to Docker's API.
+
+use std::collections::{BTreeMap, HashMap};
+use std::net::Ipv4Addr;
+
+use bollard::models::{
+    ContainerCreateBody, DeviceMapping, EndpointIpamConfig, EndpointSettings, HostConfig,
+    HostConfigCgroupnsModeEnum, Ipam, IpamConfig, Mount, MountType, MountVolumeOptions,
+    NetworkCreateRequest, NetworkingConfig, PortBinding, PortMap,
+};
+
+use crate::engine::api::{ContainerSpec, NetworkSpec};
+use crate::engine::label::Labels;
+
+const MAX_HOSTNAME_CHARS: usize = 63;
+
+pub(super) fn label_filters(labels: &[String]) -> Option<HashMap<String, Vec<String>>> {
+    let labels = non_empty(labels)?;
+    Some(HashMap::from([("label".to_owned(), labels)]))
+}
+
+pub(super) fn network_body(
+    spec: &NetworkSpec,
+    options: Option<HashMap<String, String>>,
+) -> NetworkCreateRequest {
+    let addresses = IpamConfig {
+        subnet: Some(spec.subnet.to_string()),
+        gateway: Some(spec.subnet.host(1).to_string()),
+        ..Default::default()
+    };
+
+    NetworkCreateRequest {
+        name: spec.name.clone(),
+        driver: Some("bridge".into()),
+        ipam: Some(Ipam {
+            config: Some(vec![addresses]),
+            ..Default::default()
+        }),
+        labels: Some(label_map(&spec.labels)),
+        options,
+        ..Default::default()
+    }
+}
+
+pub(super) fn container_body(spec: &ContainerSpec) -> ContainerCreateBody {
+    let networking_config = spec
+        .network
+        .as_ref()
+        .map(|(network, address)| fixed_address(network, *address));
+
+    ContainerCreateBody {
+        hostname: Some(spec.name.chars().take(MAX_HOSTNAME_CHARS).collect()),
+        image: Some(spec.image.clone()),
+        entrypoint: non_empty(&spec.entrypoint),
+        cmd: non_empty(&spec.cmd),
+        env: non_empty(&spec.env),
+        exposed_ports: Some(spec.ports.keys().copied().map(tcp_port).collect()),
+        labels: Some(label_map(&spec.labels)),
+        stop_signal: spec.stop_signal.clone(),
+        host_config: Some(host_config(spec)),
+        networking_config,
+        ..Default::default()
+    }
+}
+
+fn host_config(spec: &ContainerSpec) -> HostConfig {
+    let confinement = if spec.unconfined {
+        unconfined_host_config()
+    } else {
+        HostConfig::default()
+    };
+    let devices = spec.devices.iter().map(|path| device_mapping(path));
+    let tmpfs_without_options = spec.tmpfs.iter().map(|path| (path.clone(), String::new()));
+    let volumes = spec
+        .volumes
+        .iter()
+        .map(|path| anonymous_volume(path, &spec.labels));
+
+    HostConfig {
+        cap_add: non_empty(&spec.capabilities),
+        devices: Some(devices.collect()),
+        tmpfs: Some(tmpfs_without_options.collect()),
+        mounts: Some(volumes.collect()),
+        binds: non_empty(&spec.binds),
+        port_bindings: Some(loopback_bindings(&spec.ports)),
+        network_mode: spec.network.as_ref().map(|(name, _)| name.clone()),
+        ..confinement
+    }
+}
+
+/// The settings that systemd and containerd need, without `--privileged`.
+fn unconfined_host_config() -> HostConfig {
+    HostConfig {
+        // seccomp: mount, unshare and keyctl; apparmor: mounts inside; the empty lists of masked and read-only paths are the API's form
+        // of `systempaths=unconfined`, needed to remount /sys and to write /proc/sys
+        security_opt: Some(vec![
+            "seccomp=unconfined".into(),
+            "apparmor=unconfined".into(),
+        ]),
+        masked_paths: Some(Vec::new()),
+        readonly_paths: Some(Vec::new()),
+        // nested containers get their own device rules, which must be allowed here too
+        device_cgroup_rules: Some(vec!["a *:* rwm".into()]),
+        // a daemon's defaults could put another program in front of systemd, or map its root to another user
+        init: Some(false),
+        userns_mode: Some("host".into()),
+        // kubelet and systemd must see the same cgroup root
+        cgroupns_mode: Some(HostConfigCgroupnsModeEnum::PRIVATE),
+        ..Default::default()
+    }
+}
+
+fn device_mapping(path: &str) -> DeviceMapping {
+    DeviceMapping {
+        path_on_host: Some(path.to_owned()),
+        path_in_container: Some(path.to_owned()),
+        cgroup_permissions: Some("rwm".into()),
+    }
+}
+
+fn anonymous_volume(path: &str, labels: &Labels) -> Mount {
+    Mount {
+        target: Some(path.to_owned()),
+        typ: Some(MountType::VOLUME),
+        volume_options: Some(MountVolumeOptions {
+            labels: Some(label_map(labels)),
+            ..Default::default()
+        }),
+        ..Default::default()
+    }
+}
+
+fn loopback_bindings(ports: &BTreeMap<u16, u16>) -> PortMap {
+    let mut bindings = PortMap::new();
+    for (&container_port, host_port) in ports {
+        let binding = PortBinding {
+            host_ip: Some("127.0.0.1".into()),
+            host_port: Some(host_port.to_string()),
+        };
+        bindings.insert(tcp_port(container_port), Some(vec![binding]));
+    }
+    bindings
+}
+
+fn fixed_address(network: &str, address: Ipv4Addr) -> NetworkingConfig {
+    let ipam_config = EndpointIpamConfig {
+        ipv4_address: Some(address.to_string()),
+        ..Default::default()
+    };
+    let endpoint = EndpointSettings {
+        ipam_config: Some(ipam_config),
+        ..Default::default()
+    };
+    NetworkingConfig {
+        endpoints_config: Some(HashMap::from([(network.to_owned(), endpoint)])),
+    }
+}
+
+fn tcp_port(port: u16) -> String {
+    format!("{port}/tcp")
+}
+
+fn label_map(labels: &Labels) -> HashMap<String, String> {
+    labels.clone().into_iter().collect()
+}
+
+/// A missing list leaves the engine's default in place.
+fn non_empty(list: &[String]) -> Option<Vec<String>> {
+    if list.is_empty() {
+        None
+    } else {
+        Some(list.to_vec())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_is_not_privileged_and_its_ports_stay_on_loopback() {
+        let spec = ContainerSpec {
+            unconfined: true,
+            ports: BTreeMap::from([(6443, 40_000)]),
+            volumes: vec!["/var".into()],
+            ..Default::default()
+        };
+
+        let config = container_body(&spec).host_config.unwrap();
+
+        assert_ne!(config.privileged, Some(true));
+        assert_eq!(config.init, Some(false));
+        assert_eq!(config.userns_mode.as_deref(), Some("host"));
+
+        let bindings = config.port_bindings.unwrap()["6443/tcp"].clone().unwrap();
+        assert_eq!(bindings[0].host_ip.as_deref(), Some("127.0.0.1"));
+        assert!(
+            config.mounts.unwrap()[0].source.is_none(),
+            "anonymous, so that it is removed with the container"
+        );
+    }
+}

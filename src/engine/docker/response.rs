@@ -1,0 +1,207 @@
+//! Translates the responses of Docker's API into joinder's types.
+
+use std::collections::{BTreeMap, HashMap};
+use std::net::Ipv4Addr;
+
+use bollard::models::{self, EndpointSettings, PortBinding, PortMap, SystemInfo, SystemVersion};
+use jiff::Timestamp;
+use nix::sys::statfs::{self, statfs};
+
+use crate::engine::api::{Container, Host, Image, Network, Volume};
+use crate::engine::label::Labels;
+
+/// Before API 1.43, untagged images have this name.
+const NO_TAG: &str = "<none>:<none>";
+
+/// As in `Docker 20.10.24`.
+pub(super) fn product_and_version(version: &SystemVersion) -> String {
+    let mut components = version.components.iter().flatten();
+    let is_podman = components.any(|component| component.name.starts_with("Podman"));
+
+    let product = if is_podman { "Podman" } else { "Docker" };
+    let number = version.version.as_deref().unwrap_or_default();
+    format!("{product} {number}")
+}
+
+pub(super) fn host_from_info(info: SystemInfo, pid: Option<i32>) -> Host {
+    let data_dir = info.docker_root_dir.unwrap_or_default();
+    // containerd's image store and the storage drivers btrfs and zfs do not report a file system
+    let filesystem = reported_filesystem(&info.driver_status.unwrap_or_default())
+        .or_else(|| local_filesystem(&data_dir))
+        .or(info.driver);
+    let security_options = info.security_options.unwrap_or_default();
+
+    Host {
+        kernel: info.kernel_version.unwrap_or_default(),
+        store: data_dir,
+        filesystem: filesystem.unwrap_or_default(),
+        cgroup_driver: text_or_empty(info.cgroup_driver.as_ref()),
+        rootless: security_options
+            .iter()
+            .any(|option| option.contains("rootless")),
+        pid,
+    }
+}
+
+fn reported_filesystem(driver_status: &[Vec<String>]) -> Option<String> {
+    driver_status.iter().find_map(|pair| match pair.as_slice() {
+        [name, value] if name == "Backing Filesystem" => Some(value.clone()),
+        _ => None,
+    })
+}
+
+/// The file system of a folder on this machine, if it is one on which nodes need more.
+fn local_filesystem(folder: &str) -> Option<String> {
+    match statfs(folder).ok()?.filesystem_type() {
+        statfs::BTRFS_SUPER_MAGIC => Some("btrfs".to_owned()),
+        statfs::XFS_SUPER_MAGIC => Some("xfs".to_owned()),
+        _ => None,
+    }
+}
+
+impl From<models::ContainerSummary> for Container {
+    fn from(summary: models::ContainerSummary) -> Self {
+        let first_name = summary.names.unwrap_or_default().into_iter().next();
+        let networks = summary
+            .network_settings
+            .and_then(|settings| settings.networks);
+        let ports = summary.ports.unwrap_or_default();
+        let published_ports = ports
+            .into_iter()
+            .filter_map(|port| Some((port.private_port, port.public_port?)));
+
+        Self {
+            id: summary.id.unwrap_or_default(),
+            name: container_name(first_name),
+            labels: sorted_labels(summary.labels),
+            image: summary.image.unwrap_or_default(),
+            state: text_or_empty(summary.state.as_ref()),
+            exit_code: None,
+            address: networks.and_then(first_address),
+            ports: published_ports.collect(),
+        }
+    }
+}
+
+impl From<models::ContainerInspectResponse> for Container {
+    fn from(details: models::ContainerInspectResponse) -> Self {
+        let state = details.state.unwrap_or_default();
+        let config = details.config.unwrap_or_default();
+        let networks = details
+            .network_settings
+            .and_then(|settings| settings.networks);
+        // the active bindings are missing for a stopped container
+        let configured_bindings = details.host_config.and_then(|host| host.port_bindings);
+
+        Self {
+            id: details.id.unwrap_or_default(),
+            name: container_name(details.name),
+            labels: sorted_labels(config.labels),
+            image: config.image.unwrap_or_default(),
+            state: text_or_empty(state.status.as_ref()),
+            exit_code: state.exit_code,
+            address: networks.and_then(first_address),
+            ports: host_ports(configured_bindings.unwrap_or_default()),
+        }
+    }
+}
+
+fn container_name(name: Option<String>) -> String {
+    name.unwrap_or_default().trim_start_matches('/').to_owned()
+}
+
+/// Host ports by container port.
+fn host_ports(bindings: PortMap) -> BTreeMap<u16, u16> {
+    let mut ports = BTreeMap::new();
+    for (port_and_protocol, bindings) in bindings {
+        if let Some(container_port) = port_number(&port_and_protocol)
+            && let Some(host_port) = first_host_port(&bindings.unwrap_or_default())
+        {
+            ports.insert(container_port, host_port);
+        }
+    }
+    ports
+}
+
+/// The number in `6443/tcp`.
+fn port_number(port_and_protocol: &str) -> Option<u16> {
+    port_and_protocol.split('/').next()?.parse().ok()
+}
+
+fn first_host_port(bindings: &[PortBinding]) -> Option<u16> {
+    bindings.first()?.host_port.as_ref()?.parse().ok()
+}
+
+/// Prefers the configured address: the active one is missing while a container is stopped.
+fn first_address(networks: HashMap<String, EndpointSettings>) -> Option<Ipv4Addr> {
+    networks
+        .into_values()
+        .find_map(|endpoint| configured_address(&endpoint).or_else(|| active_address(&endpoint)))
+}
+
+fn configured_address(endpoint: &EndpointSettings) -> Option<Ipv4Addr> {
+    let config = endpoint.ipam_config.as_ref()?;
+    config.ipv4_address.as_ref()?.parse().ok()
+}
+
+fn active_address(endpoint: &EndpointSettings) -> Option<Ipv4Addr> {
+    endpoint.ip_address.as_ref()?.parse().ok()
+}
+
+impl From<models::Network> for Network {
+    fn from(network: models::Network) -> Self {
+        let pools = network.ipam.and_then(|ipam| ipam.config);
+        Self {
+            name: network.name.unwrap_or_default(),
+            labels: sorted_labels(network.labels),
+            subnet: pools.into_iter().flatten().find_map(|pool| pool.subnet),
+        }
+    }
+}
+
+impl From<models::Volume> for Volume {
+    fn from(volume: models::Volume) -> Self {
+        Self {
+            name: volume.name,
+            labels: volume.labels.into_iter().collect(),
+        }
+    }
+}
+
+impl From<models::ImageSummary> for Image {
+    fn from(summary: models::ImageSummary) -> Self {
+        let mut tags = summary.repo_tags;
+        tags.retain(|tag| tag != NO_TAG);
+
+        Self {
+            id: summary.id,
+            tags,
+            labels: summary.labels.into_iter().collect(),
+            created: summary.created,
+            arch: String::new(),
+        }
+    }
+}
+
+impl From<models::ImageInspect> for Image {
+    fn from(details: models::ImageInspect) -> Self {
+        let created = details
+            .created
+            .and_then(|text| text.parse::<Timestamp>().ok());
+        Self {
+            id: details.id.unwrap_or_default(),
+            tags: details.repo_tags.unwrap_or_default(),
+            labels: sorted_labels(details.config.and_then(|config| config.labels)),
+            created: created.map_or(0, Timestamp::as_second),
+            arch: details.architecture.unwrap_or_default(),
+        }
+    }
+}
+
+fn sorted_labels(labels: Option<HashMap<String, String>>) -> Labels {
+    labels.unwrap_or_default().into_iter().collect()
+}
+
+pub(super) fn text_or_empty(value: Option<&impl ToString>) -> String {
+    value.map(ToString::to_string).unwrap_or_default()
+}

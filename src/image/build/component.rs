@@ -1,0 +1,157 @@
+//! The programs that are compiled for images: their Go modules, packages and linker flags.
+
+use crate::image::version::Version;
+
+/// The linker's flags that leave out symbols and debug information.
+pub(super) const STRIP_SYMBOLS: &str = "-s -w";
+/// Not every source of etcd has `etcdutl`.
+pub(super) const ETCD_PROGRAMS: [&str; 3] = ["etcd", "etcdctl", "etcdutl"];
+
+/// A component that is built from Go modules.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Component {
+    /// `kubeadm`, `kubelet`, `kubectl` and the control plane's programs.
+    Kubernetes,
+    /// `etcd`, `etcdctl`, `etcdutl`.
+    Etcd,
+    CoreDns,
+    Crictl,
+    /// `containerd`, its shim for runc, and `ctr`.
+    Containerd,
+}
+
+impl Component {
+    /// Its name in paths and messages.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Kubernetes => "kubernetes",
+            Self::Etcd => "etcd",
+            Self::CoreDns => "coredns",
+            Self::Crictl => "crictl",
+            Self::Containerd => "containerd",
+        }
+    }
+
+    /// The module that determines whether a version is available.
+    pub(super) fn main_module(self) -> &'static str {
+        self.modules()[0]
+    }
+
+    /// The required modules, all with the same version.
+    pub(super) fn modules(self) -> &'static [&'static str] {
+        match self {
+            Self::Kubernetes => &["k8s.io/kubernetes"],
+            Self::Etcd => &[
+                "go.etcd.io/etcd/server/v3",
+                "go.etcd.io/etcd/etcdctl/v3",
+                "go.etcd.io/etcd/etcdutl/v3",
+            ],
+            Self::CoreDns => &["github.com/coredns/coredns"],
+            Self::Crictl => &["sigs.k8s.io/cri-tools"],
+            Self::Containerd => &["github.com/containerd/containerd/v2"],
+        }
+    }
+
+    /// The package of each binary.
+    pub(super) fn packages(self) -> &'static [&'static str] {
+        match self {
+            Self::Kubernetes => &[
+                "k8s.io/kubernetes/cmd/kube-apiserver",
+                "k8s.io/kubernetes/cmd/kube-controller-manager",
+                "k8s.io/kubernetes/cmd/kube-proxy",
+                "k8s.io/kubernetes/cmd/kube-scheduler",
+                "k8s.io/kubernetes/cmd/kubeadm",
+                "k8s.io/kubernetes/cmd/kubectl",
+                "k8s.io/kubernetes/cmd/kubelet",
+            ],
+            Self::Etcd => &[
+                "go.etcd.io/etcd/etcdctl/v3",
+                "go.etcd.io/etcd/etcdutl/v3",
+                "go.etcd.io/etcd/server/v3",
+            ],
+            Self::CoreDns => self.modules(),
+            Self::Crictl => &["sigs.k8s.io/cri-tools/cmd/crictl"],
+            Self::Containerd => &[
+                "github.com/containerd/containerd/v2/cmd/containerd",
+                "github.com/containerd/containerd/v2/cmd/containerd-shim-runc-v2",
+                "github.com/containerd/containerd/v2/cmd/ctr",
+            ],
+        }
+    }
+
+    /// The names of its binaries, in the order of [`Self::packages`].
+    pub(super) fn binaries(self) -> impl Iterator<Item = &'static str> {
+        self.packages().iter().copied().map(binary_name)
+    }
+
+    /// The linker's flags: no symbols, and the version information that kubeadm and the API check.
+    ///
+    /// `date` is the date of the module's version, so that builds are reproducible.
+    pub(super) fn linker_flags(self, version: &Version, date: &str) -> String {
+        let mut flags = vec![STRIP_SYMBOLS.to_owned()];
+        let tagged = version.tagged();
+        match self {
+            Self::Kubernetes => flags.extend(kubernetes_version_flags(version, date)),
+            Self::Crictl => flags.push(format!(
+                "-X sigs.k8s.io/cri-tools/pkg/version.Version={tagged}"
+            )),
+            Self::Containerd => flags.push(format!(
+                "-X github.com/containerd/containerd/v2/version.Version={tagged}"
+            )),
+            Self::Etcd | Self::CoreDns => {}
+        }
+        flags.join(" ")
+    }
+}
+
+fn binary_name(package: &str) -> &str {
+    let last_part = package.trim_end_matches("/v3").rsplit('/').next();
+    match last_part.unwrap_or_default() {
+        "server" => "etcd",
+        name => name,
+    }
+}
+
+fn kubernetes_version_flags(version: &Version, date: &str) -> Vec<String> {
+    let numbers = version.minor_version();
+    let variables = [
+        ("gitVersion", version.tagged()),
+        ("gitMajor", numbers.major.to_string()),
+        ("gitMinor", numbers.minor.to_string()),
+        ("gitTreeState", "clean".to_owned()),
+        // a module archive does not contain its commit
+        ("gitCommit", "unknown".to_owned()),
+        ("buildDate", date.to_owned()),
+    ];
+
+    let mut flags = Vec::new();
+    for package in [
+        "k8s.io/component-base/version",
+        "k8s.io/client-go/pkg/version",
+    ] {
+        for (name, value) in &variables {
+            flags.push(format!("-X {package}.{name}={value}"));
+        }
+    }
+    flags
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kubernetes_is_linked_with_its_version_and_date() {
+        let version = Version::try_parse("v1.36.3").unwrap();
+
+        let flags = Component::Kubernetes.linker_flags(&version, "2026-07-22T18:07:38Z");
+
+        for part in [
+            "component-base/version.gitVersion=v1.36.3",
+            "client-go/pkg/version.gitMinor=36",
+            "buildDate=2026-07-22T18:07:38Z",
+        ] {
+            assert!(flags.contains(part), "{flags}");
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! etcd from this machine's Debian packages.
+//!
+//! Its programs need shared libraries. These are copied from this machine, which has the same release of Debian.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use super::component::ETCD_PROGRAMS;
+use super::libraries::{copy_between_roots, libraries_in_ldd_output};
+use crate::image::error::{ImageError, PathContext};
+use crate::image::host::command::HostCommand;
+use crate::image::host::files::{create_dirs, has_extension, list_names};
+use crate::image::version::Version;
+use crate::sys::stop::Stop;
+
+/// The folder in a finished stage with the libraries, at their original paths.
+pub(super) const LIBRARIES_DIR: &str = "libraries";
+
+const SERVER_PACKAGE: &str = "etcd-server";
+const CLIENT_PACKAGE: &str = "etcd-client";
+
+/// What apt would install.
+pub(super) struct AptCandidate {
+    pub(super) etcd_version: Version,
+    /// `3.4.23-4+b4`.
+    pub(super) package_version: String,
+}
+
+pub(super) fn find_apt_candidate() -> Result<AptCandidate, ImageError> {
+    let policy = Command::new("apt-cache")
+        .args(["policy", SERVER_PACKAGE])
+        .env("LC_ALL", "C")
+        .output()
+        .map_err(ImageError::AptUnavailable)?;
+    let output = String::from_utf8_lossy(&policy.stdout).into_owned();
+
+    let Some(package_version) = candidate_in_policy(&output) else {
+        return Err(ImageError::NoAptCandidate { output });
+    };
+
+    let upstream_version = package_version
+        .split(['-', '+', '~'])
+        .next()
+        .unwrap_or_default();
+    Ok(AptCandidate {
+        etcd_version: Version::parse("etcd version", upstream_version, "3.5.16")?,
+        package_version: package_version.to_owned(),
+    })
+}
+
+fn candidate_in_policy(output: &str) -> Option<&str> {
+    output
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("Candidate: "))
+        .filter(|version| *version != "(none)")
+}
+
+/// Puts the programs into `dir/bin`, and their libraries below `dir/libraries`.
+pub(super) async fn build_stage(dir: &Path, stop: &Stop) -> Result<(), ImageError> {
+    let argv = ["apt-get", "-q", "download", SERVER_PACKAGE, CLIENT_PACKAGE];
+    HostCommand::new("download etcd's packages", &argv)
+        .working_dir(dir)
+        .run(stop)
+        .await?;
+
+    let bin_dir = dir.join("bin");
+    let unpacked_dir = dir.join("unpacked");
+    create_dirs(&bin_dir)?;
+    for name in list_names(dir).path_context("list", dir)? {
+        if has_extension(&name, "deb") {
+            unpack_and_remove(&dir.join(name), &unpacked_dir, stop).await?;
+        }
+    }
+
+    for name in ETCD_PROGRAMS {
+        let source = unpacked_dir.join("usr/bin").join(name);
+        if source.exists() {
+            let program = bin_dir.join(name);
+            fs::copy(&source, &program).path_context("copy", &source)?;
+            copy_libraries(name, &program, &dir.join(LIBRARIES_DIR), stop).await?;
+        }
+    }
+
+    fs::remove_dir_all(&unpacked_dir).path_context("remove", &unpacked_dir)
+}
+
+async fn unpack_and_remove(
+    package: &Path,
+    destination: &Path,
+    stop: &Stop,
+) -> Result<(), ImageError> {
+    let argv = [
+        "dpkg-deb",
+        "-x",
+        &package.display().to_string(),
+        &destination.display().to_string(),
+    ];
+    HostCommand::new("unpack etcd's packages", &argv)
+        .run(stop)
+        .await?;
+
+    fs::remove_file(package).path_context("remove", package)
+}
+
+async fn copy_libraries(
+    name: &str,
+    program: &Path,
+    destination_root: &Path,
+    stop: &Stop,
+) -> Result<(), ImageError> {
+    let argv = ["ldd", &program.display().to_string()];
+    let output = HostCommand::new(format!("find the libraries of {name}"), &argv)
+        .run(stop)
+        .await?;
+
+    for library in libraries_in_ldd_output(&output) {
+        copy_between_roots(library, Path::new("/"), destination_root)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_candidate_is_what_apt_would_install() {
+        let available =
+            "etcd-server:\n  Installed: (none)\n  Candidate: 3.4.23-4+b4\n  Version table:\n";
+        let unavailable = "etcd-server:\n  Installed: (none)\n  Candidate: (none)\n";
+
+        assert_eq!(candidate_in_policy(available), Some("3.4.23-4+b4"));
+        assert_eq!(candidate_in_policy(unavailable), None);
+        assert_eq!(candidate_in_policy(""), None);
+    }
+}

@@ -1,0 +1,291 @@
+//! Makes the layer with a node's image store. containerd itself unpacks the component images for it, in a temporary container.
+
+use std::fs::{self, File};
+use std::io::{self, BufReader, BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use super::layer::{IO_BUFFER_BYTES, Layer, LayerWriter, Packing};
+use super::pod_images::PodImage;
+use crate::engine::{Archive, ContainerSpec, Tar};
+use crate::image::container::dockerfile::CONTAINERD_IMPORT_CONFIG;
+use crate::image::container::exec::run_in_container;
+use crate::image::container::temporary::temporary_labels;
+use crate::image::error::{EngineContext, ImageError, PathContext, check_not_stopped};
+use crate::image::host::files::run_blocking;
+use crate::image::session::Session;
+use crate::sys::wait::{Attempt, Patience, wait};
+
+/// The store's path in a node image: outside `/var`, which is a separate volume on each node.
+const STORE_DIR: &str = "kind/store";
+/// The parts of containerd's folder that a node needs.
+const STORE_PARTS: [&str; 4] = [
+    "io.containerd.metadata.v1.bolt",
+    "io.containerd.snapshotter.v1.overlayfs/metadata.db",
+    "io.containerd.snapshotter.v1.overlayfs/snapshots",
+    "io.containerd.content.v1.content/blobs",
+];
+
+// Paths in the container.
+const IMPORT_CONFIG_PATH: &str = "/kind/import.toml";
+const UPLOADED_IMAGE_PATH: &str = "/var/lib/image.tar";
+
+const START_TIMEOUT: Duration = Duration::from_mins(1);
+const START_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const STOP_GRACE_PERIOD: Duration = Duration::from_secs(30);
+/// Number of lines of containerd's log in the error if it does not start.
+const ERROR_LOG_LINES: usize = 10;
+const UNPACK_ACTION: &str = "unpack component images";
+
+/// The container in which containerd runs. The caller removes it.
+pub(super) struct StoreContainer<'a> {
+    pub(super) session: Session<'a>,
+    pub(super) name: String,
+    /// An image that has containerd.
+    pub(super) image: String,
+    pub(super) work_dir: &'a Path,
+}
+
+impl StoreContainer<'_> {
+    /// `created` is the creation time that the images get.
+    pub(super) async fn build_store_layer(
+        &self,
+        images: Vec<PodImage>,
+        created: &str,
+    ) -> Result<Layer, ImageError> {
+        self.start_containerd().await?;
+
+        for (index, image) in images.into_iter().enumerate() {
+            check_not_stopped(self.session.stop, UNPACK_ACTION)?;
+            let image_name = image.name.clone();
+            let archive_path = self.work_dir.join(format!("{index}.tar"));
+            self.upload_image(image, created, archive_path).await?;
+            self.import_uploaded_image(&image_name).await?;
+        }
+
+        self.stop_containerd().await?;
+        self.download_store().await
+    }
+
+    fn spec(&self) -> ContainerSpec {
+        ContainerSpec {
+            name: self.name.clone(),
+            image: self.image.clone(),
+            entrypoint: vec![
+                "containerd".into(),
+                "--config".into(),
+                IMPORT_CONFIG_PATH.into(),
+            ],
+            labels: temporary_labels(),
+            // containerd mounts each layer to unpack it, which the engine does not allow by default
+            capabilities: vec!["SYS_ADMIN".into()],
+            unconfined: true,
+            tmpfs: vec!["/run".into(), "/tmp".into()],
+            volumes: vec!["/var".into()],
+            stop_signal: Some("SIGTERM".into()),
+            ..ContainerSpec::default()
+        }
+    }
+
+    /// Returns when containerd answers.
+    async fn start_containerd(&self) -> Result<(), ImageError> {
+        let action = "start containerd in a build container";
+        let engine = self.session.engine;
+        engine.create(&self.spec()).await.engine_context(action)?;
+
+        let config = Tar::of_file(
+            IMPORT_CONFIG_PATH,
+            0o644,
+            CONTAINERD_IMPORT_CONFIG.as_bytes(),
+        )
+        .path_context("pack files for", Path::new(IMPORT_CONFIG_PATH))?;
+        engine
+            .put(&self.name, config)
+            .await
+            .engine_context(action)?;
+        engine.start(&self.name).await.engine_context(action)?;
+
+        let patience = Patience {
+            limit: START_TIMEOUT,
+            every: START_POLL_INTERVAL,
+            stop: self.session.stop.soft.clone(),
+        };
+        let condition = "containerd answers in the build container";
+        wait(condition, &patience, || self.ping_containerd())
+            .await
+            .map_err(|source| ImageError::Wait { action, source })
+    }
+
+    async fn ping_containerd(&self) -> Attempt<()> {
+        let engine = self.session.engine;
+        let exec_error = match run_in_container(engine, &self.name, &["ctr", "version"]).await {
+            Ok(result) if result.exit_code == 0 => return Attempt::Done(()),
+            Ok(result) => return Attempt::NotYet(result.output.trim().to_owned()),
+            Err(error) => error.to_string(),
+        };
+
+        let container = engine.container(&self.name).await;
+        if container.is_ok_and(|container| container.state == "exited") {
+            let log = engine.logs(&self.name, ERROR_LOG_LINES).await;
+            return Attempt::Never(log.unwrap_or(exec_error));
+        }
+        Attempt::NotYet(exec_error)
+    }
+
+    async fn upload_image(
+        &self,
+        image: PodImage,
+        created: &str,
+        archive_path: PathBuf,
+    ) -> Result<(), ImageError> {
+        let created = created.to_owned();
+        let upload = run_blocking(move || {
+            image
+                .write_archive(&created, &archive_path)
+                .path_context("write the component image", &archive_path)?;
+            pack_for_upload(&archive_path).path_context("read", &archive_path)
+        })
+        .await?;
+
+        let engine = self.session.engine;
+        engine
+            .put(&self.name, upload)
+            .await
+            .engine_context(UNPACK_ACTION)
+    }
+
+    async fn import_uploaded_image(&self, image_name: &str) -> Result<(), ImageError> {
+        let argv = [
+            "ctr",
+            "--namespace",
+            "k8s.io",
+            "images",
+            "import",
+            "--local",
+            UPLOADED_IMAGE_PATH,
+        ];
+        let result = run_in_container(self.session.engine, &self.name, &argv)
+            .await
+            .engine_context(UNPACK_ACTION)?;
+
+        if result.exit_code == 0 {
+            return Ok(());
+        }
+        Err(ImageError::Command {
+            action: format!("unpack {image_name} in the build container"),
+            command: argv.join(" "),
+            status: format!("exit code {}", result.exit_code),
+            output: result.output.trim().to_owned(),
+        })
+    }
+
+    /// Only if it ends gracefully, containerd leaves complete databases.
+    async fn stop_containerd(&self) -> Result<(), ImageError> {
+        let action = "end containerd in the build container";
+        let engine = self.session.engine;
+        engine
+            .stop(&self.name, STOP_GRACE_PERIOD)
+            .await
+            .engine_context(action)?;
+
+        let container = engine.container(&self.name).await.engine_context(action)?;
+        match container.exit_code {
+            Some(0) | None => Ok(()),
+            Some(code) => Err(ImageError::ContainerFailed { action, code }),
+        }
+    }
+
+    async fn download_store(&self) -> Result<Layer, ImageError> {
+        let action = "read the unpacked images from the build container";
+        let engine = self.session.engine;
+        let download_path = self.work_dir.join("containerd.tar");
+
+        let file = File::create(&download_path).path_context(action, &download_path)?;
+        let mut writer = BufWriter::with_capacity(IO_BUFFER_BYTES, file);
+        engine
+            .get(&self.name, "/var/lib/containerd", &mut writer)
+            .await
+            .engine_context(action)?;
+        writer.flush().path_context(action, &download_path)?;
+
+        let layer_path = self.work_dir.join("store.tar");
+        run_blocking(move || {
+            repack_store(&download_path, &layer_path).path_context(action, &download_path)
+        })
+        .await
+    }
+}
+
+/// Removes the file, which the result keeps open.
+fn pack_for_upload(image_archive: &Path) -> io::Result<Tar> {
+    let mut upload = Archive::default();
+    upload.copy(UPLOADED_IMAGE_PATH, 0o600, image_archive)?;
+    fs::remove_file(image_archive)?;
+    upload.finish()
+}
+
+/// Makes a layer of the [`STORE_PARTS`] in an archive of containerd's folder, and removes that archive.
+fn repack_store(containerd_archive: &Path, layer_path: &Path) -> io::Result<Layer> {
+    let mut layer = LayerWriter::create(layer_path, Packing::Plain)?;
+    layer.add_dir_with_parents(STORE_DIR)?;
+    for part in STORE_PARTS {
+        if let Some((parent, _name)) = part.rsplit_once('/') {
+            layer.add_dir_with_parents(&format!("{STORE_DIR}/{parent}"))?;
+        }
+    }
+
+    let reader = BufReader::with_capacity(IO_BUFFER_BYTES, File::open(containerd_archive)?);
+    let mut archive = tar::Archive::new(reader);
+    for entry in archive.entries()? {
+        let mut entry = entry?;
+        // the first component is `containerd`
+        let path: PathBuf = entry.path()?.components().skip(1).collect();
+        if STORE_PARTS.iter().any(|part| path.starts_with(part)) {
+            layer.add_entry(&Path::new(STORE_DIR).join(path), &mut entry)?;
+        }
+    }
+
+    let layer = layer.finish()?;
+    fs::remove_file(containerd_archive)?;
+    Ok(layer)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::engine::archive::entry_paths;
+
+    #[test]
+    fn the_layer_has_only_the_parts_of_the_store_that_a_node_needs() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut archive = Archive::default();
+        for path in [
+            "/containerd/io.containerd.metadata.v1.bolt/meta.db",
+            "/containerd/io.containerd.snapshotter.v1.overlayfs/metadata.db",
+            "/containerd/io.containerd.snapshotter.v1.overlayfs/snapshots/1/fs/pause",
+            "/containerd/io.containerd.content.v1.content/blobs/sha256/ab",
+            "/containerd/io.containerd.content.v1.content/ingest/half",
+            "/containerd/tmpmounts/x",
+        ] {
+            archive.file(path, 0o755, path.as_bytes()).unwrap();
+        }
+        let archive_path = dir.path().join("containerd.tar");
+        fs::write(&archive_path, archive.finish().unwrap().read().unwrap()).unwrap();
+
+        let layer = repack_store(&archive_path, &dir.path().join("store.tar")).unwrap();
+
+        let paths = entry_paths(&fs::read(layer.file).unwrap()).join("\n");
+        for needed in [
+            "kind/store/io.containerd.metadata.v1.bolt/meta.db",
+            "snapshots/1/fs/pause",
+            "blobs/sha256/ab",
+            "overlayfs/metadata.db",
+        ] {
+            assert!(paths.contains(needed), "{paths}");
+        }
+        for unneeded in ["ingest", "tmpmounts"] {
+            assert!(!paths.contains(unneeded), "{paths}");
+        }
+        assert!(!archive_path.exists());
+    }
+}

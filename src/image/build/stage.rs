@@ -1,0 +1,308 @@
+//! The stages of a build, which make programs or a root file system, and the keys under which they are cached.
+//!
+//! Any change to what goes into a key makes users build that stage again.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+
+use super::cache::{CacheEntry, cache_key};
+use super::component::Component;
+use super::embedded::{GO_MOD_TEMPLATE, PAUSE_SOURCES, pinned_module};
+use super::rootfs;
+use crate::image::default_versions::DEBIAN;
+use crate::image::error::ImageError;
+use crate::image::host;
+use crate::image::host::binaries::{BinarySet, ETCD_BINARIES, KUBERNETES_BINARIES};
+use crate::image::version::Version;
+
+/// Increased when the way changes in which an image of etcd is built.
+pub(super) const ETCD_RECIPE_VERSION: &str = "1";
+const DISPLAYED_KEY_DIGITS: usize = 12;
+
+/// The source of the binaries of Kubernetes, etcd or Cluster API.
+#[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: BinarySource
+pub enum Source {
+    /// A version from Go modules, with or without the leading `v`.
+    // RENAME: Version
+    Go(String),
+    /// A folder with binaries of one version, built for this machine. For etcd also the path of the `etcd` binary in it.
+    Dir(PathBuf),
+}
+
+impl FromStr for Source {
+    type Err = std::convert::Infallible;
+
+    /// A path contains a slash or begins with `dir:` or `path:`; anything else is a version, optionally after `go:`.
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let text = text.trim();
+        let source = match text.split_once(':') {
+            Some(("dir" | "path", path)) => Self::Dir(path.into()),
+            Some(("go", version)) => Self::Go(version.into()),
+            _ if text.contains('/') || text == "." || text == ".." => Self::Dir(text.into()),
+            _ => Self::Go(text.into()),
+        };
+        Ok(source)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Stage {
+    pub(super) name: &'static str,
+    /// SHA-256 over all inputs. The versions of Go and debootstrap on this machine are not included.
+    pub(super) key: String,
+    description: String,
+    pub(super) output: StageOutput,
+}
+
+/// Where the result of a stage is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum StageOutput {
+    /// In a user's folder, so nothing is built.
+    UserFolder(PathBuf),
+    /// In the cache, once it is built.
+    Cached(Recipe),
+}
+
+/// How a stage is built.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Recipe {
+    Debootstrap {
+        mirror: String,
+    },
+    GoModules(Component, Version),
+    /// Kubernetes' programs are downloaded from the release server.
+    Release(Version),
+    /// From the source in `images/pause`.
+    Pause,
+    /// From this machine's Debian packages.
+    DebianEtcd,
+}
+
+/// A stage that provides programs, and their version.
+pub(super) struct VersionedStage {
+    pub(super) version: Version,
+    pub(super) stage: Stage,
+}
+
+impl VersionedStage {
+    pub(super) fn for_kubernetes(source: &Source) -> Result<Self, ImageError> {
+        match source {
+            Source::Go(version) => {
+                Self::from_go_modules(Component::Kubernetes, Version::parse_kubernetes(version)?)
+            }
+            Source::Dir(folder) => {
+                Self::from_folder(Component::Kubernetes, &KUBERNETES_BINARIES, folder)
+            }
+        }
+    }
+
+    pub(super) fn for_etcd(source: &Source) -> Result<Self, ImageError> {
+        match source {
+            Source::Go(version) => Self::from_go_modules(Component::Etcd, Version::etcd(version)?),
+            Source::Dir(path) => {
+                let folder = match path.parent() {
+                    Some(parent) if path.is_file() => parent,
+                    _ => path,
+                };
+                Self::from_folder(Component::Etcd, &ETCD_BINARIES, folder)
+            }
+        }
+    }
+
+    fn from_go_modules(component: Component, version: Version) -> Result<Self, ImageError> {
+        let stage = Stage::go_modules(component, &version)?;
+        Ok(Self { version, stage })
+    }
+
+    fn from_folder(
+        component: Component,
+        binaries: &BinarySet,
+        folder: &Path,
+    ) -> Result<Self, ImageError> {
+        let folder = if folder.as_os_str().is_empty() {
+            Path::new(".")
+        } else {
+            folder
+        };
+        let checked = binaries.check_folder(folder)?;
+
+        let name = component.name();
+        let mut key_parts = vec!["dir", name];
+        for binary in &checked.binaries {
+            key_parts.extend([binary.name, binary.sha256.as_str()]);
+        }
+
+        let stage = Stage {
+            name,
+            key: cache_key(&key_parts),
+            description: format!(
+                "{name} {} from {}",
+                checked.version.tagged(),
+                checked.path.display()
+            ),
+            output: StageOutput::UserFolder(checked.path),
+        };
+        Ok(Self {
+            version: checked.version,
+            stage,
+        })
+    }
+}
+
+impl Stage {
+    pub(super) fn rootfs(mirror: String) -> Self {
+        let name = "rootfs";
+        let package_count = rootfs::PACKAGES.len();
+        Self {
+            name,
+            key: cache_key(&[name, &rootfs::key_input(), DEBIAN, host::arch()]),
+            description: format!(
+                "Debian {DEBIAN} by debootstrap with {package_count} packages beyond the minimum"
+            ),
+            output: StageOutput::Cached(Recipe::Debootstrap { mirror }),
+        }
+    }
+
+    pub(super) fn pause() -> Self {
+        let name = "pause";
+        let mut key_parts = vec![name, host::arch()];
+        for (file_name, text) in PAUSE_SOURCES {
+            key_parts.extend([file_name, text]);
+        }
+
+        Self {
+            name,
+            key: cache_key(&key_parts),
+            description: "joinder's own program, which runs Debian's catatonit".into(),
+            output: StageOutput::Cached(Recipe::Pause),
+        }
+    }
+
+    pub(super) fn debian_etcd(package_version: &str) -> Self {
+        let name = "etcd-debian";
+        Self {
+            name,
+            key: cache_key(&[name, ETCD_RECIPE_VERSION, package_version, host::arch()]),
+            description: format!(
+                "etcd-server and etcd-client {package_version} from Debian, with this machine's libraries"
+            ),
+            output: StageOutput::Cached(Recipe::DebianEtcd),
+        }
+    }
+
+    pub(super) fn go_modules(component: Component, version: &Version) -> Result<Self, ImageError> {
+        let name = component.name();
+        let tagged_version = version.tagged();
+        let pinned = pinned_module(name, &tagged_version)?;
+
+        // the date is determined by the version, so a placeholder is enough for the key
+        let linker_flags = component.linker_flags(version, "DATE");
+        let module_key = match &pinned {
+            Some(module) => cache_key(&[&module.go_mod, &module.go_sum]),
+            // the release may require another version of Go than the machine's
+            None => cache_key(&[GO_MOD_TEMPLATE, ".go-version"]),
+        };
+        let key = cache_key(&[
+            "go",
+            name,
+            &tagged_version,
+            host::arch(),
+            &linker_flags,
+            &list_packages_and_binaries(component),
+            &module_key,
+        ]);
+
+        let module = component.main_module();
+        let sources = if component == Component::Kubernetes {
+            "the release server, else from Go modules"
+        } else {
+            "Go modules"
+        };
+        let sums = if pinned.is_some() {
+            "sums pinned"
+        } else {
+            "sums from the module proxy"
+        };
+        Ok(Self {
+            name,
+            key,
+            description: format!("{module} {tagged_version} from {sources}, {sums}"),
+            output: StageOutput::Cached(Recipe::GoModules(component, version.clone())),
+        })
+    }
+
+    pub(super) fn cache_entry(&self) -> CacheEntry<'_> {
+        CacheEntry {
+            name: self.name,
+            key: &self.key,
+        }
+    }
+}
+
+fn list_packages_and_binaries(component: Component) -> String {
+    let mut items = Vec::new();
+    for (&package, binary) in component.packages().iter().zip(component.binaries()) {
+        items.extend([package, binary]);
+    }
+    items.join(",")
+}
+
+/// Its line in a plan.
+impl fmt::Display for Stage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let short_key = &self.key[..DISPLAYED_KEY_DIGITS];
+        write!(f, "{:<14} {short_key}  {}", self.name, self.description)
+    }
+}
+
+/// One value for each stage of a node image.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct NodeStages<T> {
+    pub(super) rootfs: T,
+    pub(super) kubernetes: T,
+    pub(super) etcd: T,
+    pub(super) coredns: T,
+    pub(super) crictl: T,
+    pub(super) containerd: T,
+    pub(super) pause: T,
+}
+
+impl<T> NodeStages<T> {
+    pub(super) fn in_order(&self) -> [&T; 7] {
+        [
+            &self.rootfs,
+            &self.kubernetes,
+            &self.etcd,
+            &self.coredns,
+            &self.crictl,
+            &self.containerd,
+            &self.pause,
+        ]
+    }
+}
+
+/// The results of the stages: the folder of the root file system's stage, and for each other stage the folder with its programs.
+pub(super) type StageDirs = NodeStages<PathBuf>;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_source_is_a_version_unless_it_resembles_a_path() {
+        for (text, expected) in [
+            ("v1.36.3", Source::Go("v1.36.3".into())),
+            ("go:1.36.3", Source::Go("1.36.3".into())),
+            ("./out", Source::Dir("./out".into())),
+            ("/out", Source::Dir("/out".into())),
+            ("dir:out", Source::Dir("out".into())),
+            ("path:bin", Source::Dir("bin".into())),
+            (".", Source::Dir(".".into())),
+            ("latest", Source::Go("latest".into())),
+        ] {
+            assert_eq!(text.parse::<Source>(), Ok(expected), "{text}");
+        }
+    }
+}

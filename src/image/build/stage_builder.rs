@@ -1,0 +1,163 @@
+//! Builds the stages that the cache does not have yet.
+
+use std::path::{Path, PathBuf};
+
+use super::cache::Cache;
+use super::stage::{NodeStages, Recipe, Stage, StageDirs, StageOutput};
+use super::{debian_etcd, go_modules, rootfs};
+use crate::image::error::ImageError;
+use crate::image::release::fetch::fetch_programs;
+use crate::image::release::layout::is_released;
+use crate::image::session::OnProgress;
+use crate::sys::stop::Stop;
+
+/// How a stage is built; `None` if its result exists.
+pub(super) fn pending_recipe<'a>(stage: &'a Stage, cache: &Cache) -> Option<&'a Recipe> {
+    match &stage.output {
+        StageOutput::Cached(recipe) if !cache.contains(stage.cache_entry()) => Some(recipe),
+        _ => None,
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct StageBuilder<'a> {
+    pub(super) cache: &'a Cache,
+    pub(super) stop: &'a Stop,
+    pub(super) on_progress: &'a OnProgress<'a>,
+}
+
+impl StageBuilder<'_> {
+    pub(super) async fn build_node_stages(
+        self,
+        stages: &NodeStages<Stage>,
+    ) -> Result<StageDirs, ImageError> {
+        let mut stages = stages.clone();
+        self.prefer_released_programs(&mut stages.kubernetes).await;
+        self.download_modules(&stages).await?;
+        self.build_in_parallel(&stages).await
+    }
+
+    /// Downloading Kubernetes saves compiling it.
+    async fn prefer_released_programs(self, kubernetes: &mut Stage) {
+        if let Some(Recipe::GoModules(_, version)) = pending_recipe(kubernetes, self.cache)
+            && is_released(version).await
+        {
+            kubernetes.output = StageOutput::Cached(Recipe::Release(version.clone()));
+        }
+    }
+
+    /// Reports a version that does not exist before anything is built.
+    async fn download_modules(self, stages: &NodeStages<Stage>) -> Result<(), ImageError> {
+        for stage in stages.in_order() {
+            if let Some(Recipe::GoModules(component, version)) = pending_recipe(stage, self.cache) {
+                go_modules::download_module(
+                    component.main_module(),
+                    version,
+                    self.cache.root(),
+                    self.stop,
+                )
+                .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The root file system waits for the network, the programs for the CPU. A failure on one side stops the other.
+    async fn build_in_parallel(self, stages: &NodeStages<Stage>) -> Result<StageDirs, ImageError> {
+        let shared_stop = self.stop.part();
+        let builder = StageBuilder {
+            stop: &shared_stop,
+            ..self
+        };
+
+        let results = tokio::join!(
+            stop_on_error(&shared_stop, builder.build(&stages.rootfs)),
+            stop_on_error(&shared_stop, builder.build_programs(stages)),
+        );
+
+        match results {
+            (Ok(rootfs), Ok(programs)) => Ok(programs.with_rootfs(rootfs)),
+            // report the failure, not the stop that it caused on the other side
+            (Err(rootfs_error), Err(error)) if rootfs_error.is_stop() => Err(error),
+            (Err(error), _) | (_, Err(error)) => Err(error),
+        }
+    }
+
+    async fn build_programs(self, stages: &NodeStages<Stage>) -> Result<ProgramDirs, ImageError> {
+        Ok(ProgramDirs {
+            kubernetes: self.build(&stages.kubernetes).await?,
+            etcd: self.build(&stages.etcd).await?,
+            coredns: self.build(&stages.coredns).await?,
+            crictl: self.build(&stages.crictl).await?,
+            containerd: self.build(&stages.containerd).await?,
+            pause: self.build(&stages.pause).await?,
+        })
+    }
+
+    /// Builds a stage unless its result exists. Returns the folder with its programs, or with the root file system.
+    pub(super) async fn build(self, stage: &Stage) -> Result<PathBuf, ImageError> {
+        let recipe = match &stage.output {
+            StageOutput::UserFolder(dir) => return Ok(dir.clone()),
+            StageOutput::Cached(recipe) => recipe,
+        };
+
+        let stage_dir = self
+            .cache
+            .get_or_build(
+                stage.cache_entry(),
+                self.stop,
+                self.on_progress,
+                async |dir| self.follow_recipe(recipe, dir).await,
+            )
+            .await?;
+
+        match recipe {
+            Recipe::Debootstrap { .. } => Ok(stage_dir),
+            _ => Ok(stage_dir.join("bin")),
+        }
+    }
+
+    async fn follow_recipe(self, recipe: &Recipe, dir: &Path) -> Result<(), ImageError> {
+        let stop = self.stop;
+        match recipe {
+            Recipe::Debootstrap { mirror } => rootfs::build_stage(mirror, dir, stop).await,
+            Recipe::GoModules(component, version) => {
+                go_modules::build_component(*component, version, dir, stop).await
+            }
+            Recipe::Release(version) => fetch_programs(version, dir, stop, self.on_progress).await,
+            Recipe::Pause => go_modules::build_pause(dir, stop).await,
+            Recipe::DebianEtcd => debian_etcd::build_stage(dir, stop).await,
+        }
+    }
+}
+
+async fn stop_on_error<T>(
+    stop: &Stop,
+    work: impl Future<Output = Result<T, ImageError>>,
+) -> Result<T, ImageError> {
+    work.await.inspect_err(|_| stop.soft.cancel())
+}
+
+/// The results of all stages but the root file system.
+struct ProgramDirs {
+    kubernetes: PathBuf,
+    etcd: PathBuf,
+    coredns: PathBuf,
+    crictl: PathBuf,
+    containerd: PathBuf,
+    pause: PathBuf,
+}
+
+impl ProgramDirs {
+    fn with_rootfs(self, rootfs: PathBuf) -> StageDirs {
+        StageDirs {
+            rootfs,
+            kubernetes: self.kubernetes,
+            etcd: self.etcd,
+            coredns: self.coredns,
+            crictl: self.crictl,
+            containerd: self.containerd,
+            pause: self.pause,
+        }
+    }
+}

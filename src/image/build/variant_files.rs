@@ -1,0 +1,340 @@
+//! Collects the files for a variant of a node image, and packs them into a build context.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use super::layer::PERMISSION_BITS;
+use super::variant_request::{CopiedPath, VariantRequest};
+use crate::engine::Archive;
+use crate::engine::archive::error_with_path;
+use crate::image::error::{ImageError, PathContext};
+use crate::image::host::kubeadm::default_etcd_version;
+use crate::image::release::fetch::{FetchedRelease, Fetcher};
+use crate::image::release::source::{FilePaths, Origin, What, is_image_archive};
+use crate::image::version::Version;
+use crate::sys::stop::Stop;
+
+/// Files of this size or more are read from disk while they are sent.
+const LARGE_FILE_BYTES: u64 = 1 << 20;
+
+/// The files of releases that go into a variant, all on this machine.
+#[derive(Debug, Default)]
+pub(crate) struct VariantFiles {
+    /// Of the release that nodes start with, `v1.36.3`.
+    pub(super) init_version: Option<String>,
+    programs: FilePaths,
+    image_archives: Vec<PathBuf>,
+    upgrade: Option<FetchedRelease>,
+}
+
+impl VariantFiles {
+    /// Gets only the release that nodes start with.
+    pub(crate) async fn fetch_init_release(
+        source: &Origin,
+        fetcher: &Fetcher<'_>,
+    ) -> Result<Self, ImageError> {
+        let release = fetcher.fetch_release(source, "init").await?;
+        let (image_archives, programs): (FilePaths, FilePaths) = release
+            .paths
+            .into_iter()
+            .partition(|(name, _)| is_image_archive(name));
+
+        Ok(Self {
+            init_version: Some(release.version),
+            programs,
+            image_archives: image_archives.into_values().collect(),
+            upgrade: None,
+        })
+    }
+
+    pub(super) async fn fetch(
+        request: &VariantRequest,
+        fetcher: &Fetcher<'_>,
+    ) -> Result<Self, ImageError> {
+        // a wrong path is reported before anything is downloaded
+        for path in &request.paths {
+            path.source.metadata().path_context("read", &path.source)?;
+        }
+
+        let mut files = match &request.init {
+            Some(source) => Self::fetch_init_release(source, fetcher).await?,
+            None => Self::default(),
+        };
+
+        if let Some(source) = &request.kubeadm {
+            let kubeadm = fetcher
+                .fetch_files(source, What::Kubeadm, "kubeadm")
+                .await?;
+            files.programs.extend(kubeadm.paths);
+        }
+        if let Some(source) = &request.kubelet {
+            let kubelet = fetcher
+                .fetch_files(source, What::Kubelet, "kubelet")
+                .await?;
+            files.programs.extend(kubelet.paths);
+        }
+        for (index, source) in request.images.iter().enumerate() {
+            let subfolder = format!("images-{index}");
+            let images = fetcher
+                .fetch_files(source, What::AnyImages, &subfolder)
+                .await?;
+            files.image_archives.extend(images.paths.into_values());
+        }
+        if let Some(source) = &request.upgrade {
+            files.upgrade = Some(fetcher.fetch_release(source, "upgrade").await?);
+        }
+        Ok(files)
+    }
+
+    /// The version of etcd that the release's kubeadm installs.
+    pub(crate) async fn default_etcd_version(
+        &self,
+        stop: &Stop,
+    ) -> Result<Option<Version>, ImageError> {
+        match (self.programs.get("kubeadm"), &self.init_version) {
+            (Some(kubeadm), Some(version)) => default_etcd_version(kubeadm, version, stop).await,
+            _ => Ok(None),
+        }
+    }
+
+    /// Whether the build context has the folder `files`.
+    pub(super) fn has_files_for_root(&self) -> bool {
+        !self.programs.is_empty() || self.upgrade.is_some()
+    }
+
+    /// In the context, `files` is copied to `/`, and `work` is used by the script.
+    pub(super) fn build_context(&self, request: &VariantRequest) -> io::Result<Archive> {
+        let mut context = Archive::default();
+        self.add_version_and_programs(&mut context)?;
+        if let Some(upgrade) = &self.upgrade {
+            add_upgrade_release(&mut context, upgrade)?;
+        }
+
+        for (index, archive) in self.image_archives.iter().enumerate() {
+            context.copy(&format!("/work/images/{index}"), 0o644, archive)?;
+        }
+        if request.additional {
+            context.file("/work/additional", 0o644, b"")?;
+        }
+        add_copied_paths(&mut context, &request.paths)?;
+        Ok(context)
+    }
+
+    fn add_version_and_programs(&self, context: &mut Archive) -> io::Result<()> {
+        if let Some(version) = &self.init_version {
+            add_version_file(context, "/files/kind/version", version)?;
+        }
+        for (name, path) in &self.programs {
+            context.copy(&format!("/files/usr/bin/{name}"), 0o755, path)?;
+            context.link(
+                &format!("/files/kind/bin/{name}"),
+                &format!("/usr/bin/{name}"),
+            )?;
+        }
+        Ok(())
+    }
+}
+
+fn add_version_file(context: &mut Archive, path: &str, version: &str) -> io::Result<()> {
+    context.file(path, 0o644, format!("{version}\n").as_bytes())
+}
+
+fn add_upgrade_release(context: &mut Archive, release: &FetchedRelease) -> io::Result<()> {
+    let version = &release.version;
+    add_version_file(context, "/files/kinder/upgrade/version", version)?;
+
+    for (name, path) in &release.paths {
+        let mode = if is_image_archive(name) { 0o644 } else { 0o755 };
+        context.copy(
+            &format!("/files/kinder/upgrade/{version}/{name}"),
+            mode,
+            path,
+        )?;
+    }
+    Ok(())
+}
+
+/// The script copies what is in `paths/N` to the path in line N of `destinations`.
+fn add_copied_paths(context: &mut Archive, paths: &[CopiedPath]) -> io::Result<()> {
+    let mut destinations = String::new();
+    for (number, path) in (1..).zip(paths) {
+        destinations.push_str(&path.destination);
+        destinations.push('\n');
+
+        // keep the given name, if there is one
+        let canonical = path.source.canonicalize()?;
+        let name = path.source.file_name().or(canonical.file_name());
+        let name = name.unwrap_or("files".as_ref()).to_string_lossy();
+        add_recursively(context, &canonical, &format!("/work/paths/{number}/{name}"))?;
+    }
+
+    context.file("/work/destinations", 0o644, destinations.as_bytes())
+}
+
+fn add_recursively(context: &mut Archive, source: &Path, path: &str) -> io::Result<()> {
+    let metadata = source
+        .symlink_metadata()
+        .map_err(|error| error_with_path(&error, source))?;
+
+    if metadata.is_dir() {
+        add_dir_contents(context, source, path)
+    } else if metadata.is_symlink() {
+        context.link(path, &source.read_link()?.to_string_lossy())
+    } else if metadata.is_file() {
+        add_regular_file(context, source, &metadata, path)
+    } else {
+        let error = io::Error::new(
+            io::ErrorKind::InvalidInput,
+            "it is neither a file nor a folder",
+        );
+        Err(error_with_path(&error, source))
+    }
+}
+
+fn add_dir_contents(context: &mut Archive, dir: &Path, path: &str) -> io::Result<()> {
+    let entries = dir
+        .read_dir()
+        .map_err(|error| error_with_path(&error, dir))?;
+    for entry in entries {
+        let entry = entry?;
+        let entry_path = format!("{path}/{}", entry.file_name().to_string_lossy());
+        add_recursively(context, &entry.path(), &entry_path)?;
+    }
+    Ok(())
+}
+
+fn add_regular_file(
+    context: &mut Archive,
+    source: &Path,
+    metadata: &fs::Metadata,
+    path: &str,
+) -> io::Result<()> {
+    let mode = metadata.permissions().mode() & PERMISSION_BITS;
+    if metadata.len() >= LARGE_FILE_BYTES {
+        return context.copy(path, mode, source);
+    }
+
+    let bytes = fs::read(source).map_err(|error| error_with_path(&error, source))?;
+    context.file(path, mode, &bytes)
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::image::release::fetch::LocalFiles;
+
+    /// Writes a release into a new folder, and returns the request for an upgrade to it.
+    pub(crate) fn upgrade_request(dir: &Path) -> VariantRequest {
+        fs::create_dir_all(dir).unwrap();
+        for name in [
+            "kubeadm",
+            "kubelet",
+            "kubectl",
+            "kube-apiserver.tar",
+            "kube-controller-manager.tar",
+            "kube-scheduler.tar",
+            "kube-proxy.tar",
+        ] {
+            fs::write(dir.join(name), name).unwrap();
+        }
+        fs::write(dir.join("version"), "v1.37.2").unwrap();
+
+        VariantRequest {
+            image: "a/variant".into(),
+            base: "base".into(),
+            upgrade: Some(Origin::Local(dir.to_owned())),
+            ..VariantRequest::default()
+        }
+    }
+
+    /// A line for each file and link in the build context: path, mode, and the target of a link.
+    async fn describe_context(request: &VariantRequest, dir: &Path) -> Vec<String> {
+        let fetcher = Fetcher {
+            dir,
+            local_files: LocalFiles::UseInPlace,
+            engine: None,
+            stop: &Stop::new(),
+            on_progress: &|_| {},
+        };
+        let files = VariantFiles::fetch(request, &fetcher).await.unwrap();
+        let context = files.build_context(request).unwrap();
+        let tar = context.finish().unwrap().read().unwrap();
+
+        let mut lines = Vec::new();
+        for entry in tar::Archive::new(&tar[..]).entries().unwrap() {
+            let entry = entry.unwrap();
+            if entry.header().entry_type().is_dir() {
+                continue;
+            }
+            let mode = entry.header().mode().unwrap();
+            let line = format!("{} {mode:o}", entry.path().unwrap().display());
+            lines.push(match entry.link_name().unwrap() {
+                Some(target) => format!("{line} -> {}", target.display()),
+                None => line,
+            });
+        }
+        lines
+    }
+
+    #[tokio::test]
+    async fn files_are_where_kinder_has_them_and_a_single_program_replaces_that_of_the_release() {
+        let dir = tempfile::tempdir().unwrap();
+        let custom_kubelet = dir.path().join("custom");
+        fs::write(&custom_kubelet, "custom").unwrap();
+        let mut request = upgrade_request(&dir.path().join("up"));
+        request.init.clone_from(&request.upgrade);
+        request.kubelet = Some(Origin::Local(custom_kubelet));
+        request.additional = true;
+
+        let lines = describe_context(&request, dir.path()).await;
+
+        for expected in [
+            "files/kind/version 644",
+            "files/usr/bin/kubeadm 755",
+            "files/usr/bin/kubelet 755",
+            "files/kind/bin/kubeadm 777 -> /usr/bin/kubeadm",
+            "files/kinder/upgrade/version 644",
+            "files/kinder/upgrade/v1.37.2/kubelet 755",
+            "files/kinder/upgrade/v1.37.2/kube-proxy.tar 644",
+            "work/images/3 644",
+            "work/additional 644",
+        ] {
+            let count = lines.iter().filter(|line| *line == expected).count();
+            assert_eq!(count, 1, "{expected}: {lines:#?}");
+        }
+        assert!(
+            !lines.iter().any(|line| line.contains("images/4")),
+            "{lines:#?}"
+        );
+    }
+
+    #[tokio::test]
+    async fn paths_keep_their_names_modes_and_links() {
+        let dir = tempfile::tempdir().unwrap();
+        let tree = dir.path().join("tree");
+        fs::create_dir_all(tree.join("sub")).unwrap();
+        fs::write(tree.join("sub/a.conf"), "x").unwrap();
+        fs::set_permissions(tree.join("sub/a.conf"), fs::Permissions::from_mode(0o640)).unwrap();
+        std::os::unix::fs::symlink("a.conf", tree.join("sub/link")).unwrap();
+
+        let mut request = VariantRequest::default();
+        for source in ["sub/a.conf", "sub/link", ""] {
+            request.paths.push(CopiedPath {
+                source: tree.join(source),
+                destination: "/etc".into(),
+            });
+        }
+        let mut lines = describe_context(&request, dir.path()).await;
+        lines.sort();
+
+        let expected = [
+            "work/destinations 644",
+            "work/paths/1/a.conf 640",
+            "work/paths/2/link 640",
+            "work/paths/3/tree/sub/a.conf 640",
+            "work/paths/3/tree/sub/link 777 -> a.conf",
+        ];
+        assert_eq!(lines, expected);
+    }
+}

@@ -1,0 +1,87 @@
+//! What a user wants in a variant of a node image.
+
+use std::path::PathBuf;
+use std::str::FromStr;
+
+use thiserror::Error;
+
+use crate::image::release::Origin;
+
+/// Anything not given stays as in the base image.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct VariantRequest {
+    /// Name of the new image.
+    // RENAME: name
+    pub image: String,
+    // RENAME: base_image
+    pub base: String,
+    /// The release that nodes start with: programs, images, version.
+    // RENAME: init_release
+    pub init: Option<Origin>,
+    // RENAME: upgrade_release
+    pub upgrade: Option<Origin>,
+    pub kubeadm: Option<Origin>,
+    pub kubelet: Option<Origin>,
+    // RENAME: extra_images
+    pub images: Vec<Origin>,
+    /// Whether to pull the images that kubeadm needs in addition to those of Kubernetes.
+    // RENAME: pulls_additional_images
+    pub additional: bool,
+    // RENAME: copied_paths
+    pub paths: Vec<CopiedPath>,
+}
+
+/// A local file or folder that is copied into the image.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CopiedPath {
+    pub source: PathBuf,
+    /// An absolute path in the image. If it is an existing folder, the file goes into it, as with `cp -r`.
+    pub destination: String,
+}
+
+#[derive(Debug, Error, PartialEq, Eq)]
+pub enum CopiedPathError {
+    #[error("write it as SRC:DEST, with exactly one colon")]
+    Malformed,
+    #[error("{0:?} is not an absolute path")]
+    InvalidDestination(String),
+}
+
+impl FromStr for CopiedPath {
+    type Err = CopiedPathError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let (source, destination) = text.split_once(':').ok_or(CopiedPathError::Malformed)?;
+        if source.is_empty() || destination.contains(':') {
+            return Err(CopiedPathError::Malformed);
+        }
+
+        let has_parent_part = destination.split('/').any(|part| part == "..");
+        if !destination.starts_with('/') || has_parent_part || destination.contains('\n') {
+            return Err(CopiedPathError::InvalidDestination(destination.to_owned()));
+        }
+
+        Ok(Self {
+            source: source.into(),
+            destination: destination.to_owned(),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copied_path_has_exactly_one_colon_and_an_absolute_destination() {
+        let expected = CopiedPath {
+            source: "./a".into(),
+            destination: "/etc/b".into(),
+        };
+        assert_eq!("./a:/etc/b".parse(), Ok(expected));
+
+        for invalid in ["a", "a:b", "a:/b:c", ":/b", "a:", "a:/b/../c"] {
+            assert!(invalid.parse::<CopiedPath>().is_err(), "{invalid}");
+        }
+    }
+}

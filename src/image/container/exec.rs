@@ -1,0 +1,36 @@
+//! Runs a command in a container that has no agent.
+
+use futures_util::StreamExt;
+
+use crate::engine::{Runtime, RuntimeError};
+
+const UNKNOWN_EXIT_CODE: i64 = -1;
+
+pub(crate) struct ExecResult {
+    pub(crate) exit_code: i64,
+    /// Standard output and standard error together.
+    pub(crate) output: String,
+}
+
+pub(crate) async fn run_in_container(
+    engine: &dyn Runtime,
+    container: &str,
+    argv: &[&str],
+) -> Result<ExecResult, RuntimeError> {
+    let argv: Vec<String> = argv.iter().copied().map(str::to_owned).collect();
+    let mut exec = engine.exec(container, &argv).await?;
+    drop(exec.input);
+
+    let mut output = Vec::new();
+    while let Some(chunk) = exec.output.next().await {
+        let (_pipe, bytes) = chunk?;
+        output.extend_from_slice(&bytes);
+    }
+
+    // its output has ended, so the process has too; the code is missing if the engine lost it
+    let exit_code = engine.exec_code(&exec.id).await?;
+    Ok(ExecResult {
+        exit_code: exit_code.unwrap_or(UNKNOWN_EXIT_CODE),
+        output: String::from_utf8_lossy(&output).into_owned(),
+    })
+}

@@ -1,0 +1,5 @@
+//! Work in temporary containers: commands, builds by the engine's builder, and the removal of what they leave.
+
+pub(super) mod dockerfile;
+pub(super) mod exec;
+pub(super) mod temporary;

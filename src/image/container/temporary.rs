@@ -1,0 +1,98 @@
+//! Containers and images that only exist during an operation: their labels, and their removal.
+
+use std::path::Path;
+
+use crate::engine::label::{self, Labels, Lifetime};
+use crate::engine::ownership::owner_liveness;
+use crate::engine::{Container, Image, Runtime, RuntimeError};
+use crate::image::error::{EngineContext, ImageError, PathContext};
+use crate::sys::owner::Liveness;
+use crate::sys::random;
+use crate::sys::stop::Stop;
+
+const BUILD_ROLE: &str = "build";
+
+/// The labels by which [`remove_orphans`] finds an object if this process is killed.
+pub(crate) fn temporary_labels() -> Labels {
+    let run = format!("build-{}", std::process::id());
+    let labels = label::common(&run, "", Lifetime::Process);
+    label::with_role(labels, BUILD_ROLE)
+}
+
+pub(crate) fn random_id(length: usize) -> Result<String, ImageError> {
+    random::word(length).path_context("read", Path::new("/dev/urandom"))
+}
+
+/// Removes the temporary objects of processes that have ended.
+pub(crate) async fn remove_orphans(engine: &dyn Runtime) -> Result<(), ImageError> {
+    try_remove_orphans(engine)
+        .await
+        .engine_context("remove what a killed build left")
+}
+
+async fn try_remove_orphans(engine: &dyn Runtime) -> Result<(), RuntimeError> {
+    let filter = [format!("{}={BUILD_ROLE}", label::ROLE)];
+
+    let containers = engine.containers(&filter).await?;
+    for container in &containers {
+        if is_orphan(&container.labels, &containers) {
+            engine.remove(&container.name).await?;
+        }
+    }
+
+    for volume in engine.volumes(&filter).await? {
+        if is_orphan(&volume.labels, &containers) {
+            engine.remove_volume(&volume.name).await?;
+        }
+    }
+
+    for image in engine.images(&filter).await? {
+        if is_orphan(&image.labels, &containers) {
+            remove_by_all_names(engine, &image).await?;
+        }
+    }
+    Ok(())
+}
+
+fn is_orphan(labels: &Labels, containers: &[Container]) -> bool {
+    owner_liveness(labels, containers) == Some(Liveness::Ended)
+}
+
+async fn remove_by_all_names(engine: &dyn Runtime, image: &Image) -> Result<(), RuntimeError> {
+    if image.tags.is_empty() {
+        return engine.remove_image(&image.id).await;
+    }
+    for tag in &image.tags {
+        engine.remove_image(tag).await?;
+    }
+    Ok(())
+}
+
+/// Containers and images that must be removed when the work ends, however it ends.
+#[derive(Debug, Default)]
+pub(crate) struct TemporaryObjects {
+    pub(crate) containers: Vec<String>,
+    pub(crate) images: Vec<String>,
+}
+
+impl TemporaryObjects {
+    /// Returns what could not be removed, each with the command that removes it. Only a hard stop interrupts it.
+    pub(crate) async fn remove_all(self, engine: &dyn Runtime, stop: &Stop) -> Vec<String> {
+        let mut leftovers = Vec::new();
+        for name in self.containers {
+            if stop.hard.is_cancelled() || engine.remove(&name).await.is_err() {
+                leftovers.push(format!("container {name} (docker rm -f -v {name})"));
+            }
+        }
+        for name in self.images {
+            if stop.hard.is_cancelled() || engine.remove_image(&name).await.is_err() {
+                leftovers.push(describe_leftover_image(&name));
+            }
+        }
+        leftovers
+    }
+}
+
+pub(super) fn describe_leftover_image(name: &str) -> String {
+    format!("image {name} (docker rmi {name})")
+}

@@ -1,0 +1,80 @@
+//! Finds the Debian mirror in this machine's apt sources.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+pub(crate) fn find_debian_mirror() -> Option<String> {
+    find_mirror_in(Path::new("/etc/apt"))
+}
+
+fn find_mirror_in(apt_dir: &Path) -> Option<String> {
+    for file in source_files(apt_dir) {
+        let text = fs::read_to_string(file).unwrap_or_default();
+        if let Some(mirror) = repository_uris(&text)
+            .into_iter()
+            .find(|uri| is_debian_mirror(uri))
+        {
+            return Some(mirror.to_owned());
+        }
+    }
+    None
+}
+
+fn source_files(apt_dir: &Path) -> Vec<PathBuf> {
+    let mut files = vec![apt_dir.join("sources.list")];
+    if let Ok(entries) = fs::read_dir(apt_dir.join("sources.list.d")) {
+        files.extend(entries.flatten().map(|entry| entry.path()));
+    }
+    files.sort();
+    files
+}
+
+/// Reads both formats of apt sources.
+fn repository_uris(text: &str) -> Vec<&str> {
+    let mut uris = Vec::new();
+    for line in text.lines().map(str::trim) {
+        if let Some(list) = line.strip_prefix("URIs:") {
+            uris.extend(list.split_whitespace());
+        } else if line.starts_with("deb ")
+            && let Some(uri) = line.split_whitespace().find(|word| word.contains("://"))
+        {
+            uris.push(uri);
+        }
+    }
+    uris
+}
+
+/// The sources also name other repositories.
+fn is_debian_mirror(uri: &str) -> bool {
+    uri.trim_end_matches('/').ends_with("/debian")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_mirror_is_read_from_both_formats_of_apt_sources() {
+        let dir = tempfile::tempdir().unwrap();
+        let apt_dir = dir.path();
+        fs::create_dir(apt_dir.join("sources.list.d")).unwrap();
+        assert_eq!(find_mirror_in(apt_dir), None);
+
+        let one_line_format = "# deb http://commented.example/debian x main\ndeb [arch=amd64] http://one.example/debian/ trixie main\n";
+        fs::write(apt_dir.join("sources.list"), one_line_format).unwrap();
+        assert_eq!(
+            find_mirror_in(apt_dir).as_deref(),
+            Some("http://one.example/debian/")
+        );
+
+        let other_repository = "deb http://third.example/apt stable main\n";
+        let deb822_format = "Types: deb\nURIs: http://two.example/debian\nSuites: trixie\n";
+        fs::write(apt_dir.join("sources.list"), "").unwrap();
+        fs::write(apt_dir.join("sources.list.d/a.list"), other_repository).unwrap();
+        fs::write(apt_dir.join("sources.list.d/debian.sources"), deb822_format).unwrap();
+        assert_eq!(
+            find_mirror_in(apt_dir).as_deref(),
+            Some("http://two.example/debian")
+        );
+    }
+}

@@ -1,0 +1,322 @@
+//! Binaries in a folder: checks that they are complete, fit this machine, and have the same version.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use thiserror::Error;
+
+use super::elf::Elf;
+use super::platform::{arch, executable};
+use crate::image::checksum::Algorithm;
+use crate::image::error::{ImageError, PathContext};
+use crate::image::version::Version;
+
+/// The binaries that a folder must have to be the source of a product.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BinarySet {
+    product: &'static str,
+    pub(crate) required: &'static [&'static str],
+    optional: &'static [&'static str],
+    /// These run in an image without libraries.
+    statically_linked: &'static [&'static str],
+    /// Binaries with the arguments that print their version.
+    version_commands: &'static [(&'static str, &'static [&'static str])],
+}
+
+/// Kubernetes in a flat folder, such as `_output/bin` after `make`.
+pub(crate) const KUBERNETES_BINARIES: BinarySet = BinarySet {
+    product: "Kubernetes",
+    required: &[
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kube-proxy",
+        "kube-scheduler",
+        "kubeadm",
+        "kubectl",
+        "kubelet",
+    ],
+    optional: &[],
+    statically_linked: &[
+        "kube-apiserver",
+        "kube-controller-manager",
+        "kube-proxy",
+        "kube-scheduler",
+    ],
+    version_commands: &[
+        ("kubeadm", &["version", "-o", "short"]),
+        ("kubelet", &["--version"]),
+        ("kube-apiserver", &["--version"]),
+        ("kube-controller-manager", &["--version"]),
+        ("kube-scheduler", &["--version"]),
+        ("kube-proxy", &["--version"]),
+    ],
+};
+
+/// etcd in a flat folder, as in its releases and after `make`.
+pub(crate) const ETCD_BINARIES: BinarySet = BinarySet {
+    product: "etcd",
+    required: &["etcd", "etcdctl"],
+    optional: &["etcdutl"],
+    statically_linked: &["etcd", "etcdctl"],
+    version_commands: &[("etcd", &["--version"]), ("etcdctl", &["version"])],
+};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct CheckedFolder {
+    /// Absolute.
+    pub(crate) path: PathBuf,
+    /// The version that its binaries report.
+    pub(crate) version: Version,
+    pub(crate) binaries: Vec<HashedBinary>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct HashedBinary {
+    pub(crate) name: &'static str,
+    pub(crate) sha256: String,
+}
+
+struct ReportedVersion {
+    binary: &'static str,
+    version: Version,
+}
+
+#[derive(Debug, Error)]
+enum VersionQueryError {
+    #[error(transparent)]
+    CannotRun(#[from] io::Error),
+    #[error("it said {first_line:?}")]
+    NoVersion { first_line: String },
+}
+
+impl BinarySet {
+    /// Reports everything that is wrong with a folder at once.
+    pub(crate) fn check_folder(&self, folder: &Path) -> Result<CheckedFolder, ImageError> {
+        let path = match folder.canonicalize() {
+            Ok(path) if path.is_dir() => path,
+            Ok(_) => {
+                let problem = "it is a file; name the folder that holds the binaries";
+                return Err(self.invalid_folder(folder, vec![problem.to_owned()]));
+            }
+            Err(error) => return Err(self.invalid_folder(folder, vec![error.to_string()])),
+        };
+
+        let problems = self.file_problems(&path);
+        if !problems.is_empty() {
+            return Err(self.invalid_folder(folder, problems));
+        }
+
+        let version = self
+            .common_version(&path)
+            .map_err(|problems| self.invalid_folder(folder, problems))?;
+        let binaries = self.hash_binaries(&path)?;
+        Ok(CheckedFolder {
+            path,
+            version,
+            binaries,
+        })
+    }
+
+    fn invalid_folder(&self, folder: &Path, problems: Vec<String>) -> ImageError {
+        ImageError::InvalidBinaries {
+            folder: folder.to_owned(),
+            product: self.product,
+            problems,
+        }
+    }
+
+    fn present_in(&self, dir: &Path) -> Vec<&'static str> {
+        let mut names = [self.required, self.optional].concat();
+        names.retain(|name| dir.join(name).exists());
+        names
+    }
+
+    /// The problems that show without running anything.
+    fn file_problems(&self, dir: &Path) -> Vec<String> {
+        let mut problems = Vec::new();
+
+        let mut missing = self.required.to_vec();
+        missing.retain(|name| !dir.join(name).exists());
+        if !missing.is_empty() {
+            problems.push(format!("missing: {}", missing.join(", ")));
+            if self.has_image_archives(dir) {
+                let problem = "it has component images (*.tar): the release layout is not read; put the plain binaries there";
+                problems.push(problem.to_owned());
+            }
+        }
+
+        for name in self.present_in(dir) {
+            if let Some(problem) = self.binary_problem(name, &dir.join(name)) {
+                problems.push(problem);
+            }
+        }
+        problems
+    }
+
+    fn has_image_archives(&self, dir: &Path) -> bool {
+        self.statically_linked
+            .iter()
+            .any(|name| dir.join(format!("{name}.tar")).exists())
+    }
+
+    fn binary_problem(&self, name: &'static str, file: &Path) -> Option<String> {
+        if !executable(file) {
+            return Some(format!("{name} cannot be run: chmod +x {}", file.display()));
+        }
+
+        let elf = match Elf::read(file) {
+            Ok(elf) => elf,
+            Err(error) => return Some(format!("{name} is not a Linux program: {error}")),
+        };
+        if elf.arch != arch() {
+            return Some(format!(
+                "{name} is for {}, this machine is {}",
+                elf.arch,
+                arch()
+            ));
+        }
+        if elf.is_dynamic && self.statically_linked.contains(&name) {
+            return Some(format!(
+                "{name} needs shared libraries, which its image does not have: build it with CGO_ENABLED=0"
+            ));
+        }
+        None
+    }
+
+    /// The version that all binaries report, or the problems with it.
+    fn common_version(&self, dir: &Path) -> Result<Version, Vec<String>> {
+        let mut problems = Vec::new();
+        let mut reports = Vec::new();
+        for &(binary, args) in self.version_commands {
+            match query_version(&dir.join(binary), args) {
+                Ok(version) => reports.push(ReportedVersion { binary, version }),
+                Err(error) => {
+                    problems.push(format!("{binary} does not report its version: {error}"));
+                }
+            }
+        }
+
+        if reports
+            .iter()
+            .any(|report| report.version != reports[0].version)
+        {
+            problems.push(describe_different_versions(&reports));
+        }
+
+        match reports.into_iter().next() {
+            Some(first) if problems.is_empty() => Ok(first.version),
+            _ => Err(problems),
+        }
+    }
+
+    fn hash_binaries(&self, dir: &Path) -> Result<Vec<HashedBinary>, ImageError> {
+        let mut binaries = Vec::new();
+        for name in self.present_in(dir) {
+            let sha256 = Algorithm::Sha256
+                .hash_file(&dir.join(name))
+                .path_context("read", dir)?;
+            binaries.push(HashedBinary { name, sha256 });
+        }
+        Ok(binaries)
+    }
+}
+
+fn describe_different_versions(reports: &[ReportedVersion]) -> String {
+    let versions: Vec<String> = reports
+        .iter()
+        .map(|report| format!("{} {}", report.binary, report.version.tagged()))
+        .collect();
+    format!(
+        "its binaries are of different versions: {}",
+        versions.join(", ")
+    )
+}
+
+/// The first word in a program's output that is a version.
+fn query_version(program: &Path, args: &[&str]) -> Result<Version, VersionQueryError> {
+    let output = Command::new(program).args(args).output()?;
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let text = format!("{stdout}{stderr}");
+
+    let version = text.split_whitespace().find_map(Version::try_parse);
+    version.ok_or_else(|| VersionQueryError::NoVersion {
+        first_line: text.lines().next().unwrap_or_default().to_owned(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::PermissionsExt;
+
+    use super::*;
+    use crate::image::host::elf::tests::{AMD64, ARM64, program_headers};
+
+    fn write_executable(path: &Path, contents: impl AsRef<[u8]>) {
+        fs::write(path, contents).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    fn check_error(binaries: &BinarySet, folder: &Path) -> String {
+        binaries.check_folder(folder).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn everything_that_is_missing_is_named_at_once() {
+        let dir = tempfile::tempdir().unwrap();
+        write_executable(&dir.path().join("kubeadm"), "#!/bin/sh\n");
+        fs::write(dir.path().join("kube-proxy.tar"), "").unwrap();
+
+        let error = check_error(&KUBERNETES_BINARIES, dir.path());
+        for part in [
+            "missing: kube-apiserver, kube-controller-manager, kube-proxy, kube-scheduler, kubectl, kubelet",
+            "release layout is not read",
+            "kubeadm is not a Linux program",
+        ] {
+            assert!(error.contains(part), "{error}");
+        }
+
+        let error = check_error(&KUBERNETES_BINARIES, &dir.path().join("nowhere"));
+        assert!(
+            error.contains("nowhere cannot be a source of Kubernetes"),
+            "{error}"
+        );
+        assert!(error.contains("No such file"), "{error}");
+    }
+
+    #[test]
+    fn a_wrong_architecture_and_a_missing_mode_are_reported() {
+        let dir = tempfile::tempdir().unwrap();
+        let other_machine = if arch() == "amd64" { ARM64 } else { AMD64 };
+        write_executable(
+            &dir.path().join("etcd"),
+            program_headers(other_machine, false),
+        );
+        fs::write(dir.path().join("etcdctl"), program_headers(AMD64, false)).unwrap();
+
+        let error = check_error(&ETCD_BINARIES, dir.path());
+
+        assert!(error.contains("etcd is for a"), "{error}");
+        assert!(error.contains("chmod +x"), "{error}");
+    }
+
+    #[test]
+    fn versions_are_found_in_the_output_of_programs() {
+        let dir = tempfile::tempdir().unwrap();
+        let program = dir.path().join("program");
+
+        for (output, expected) in [
+            ("Kubernetes v1.36.3", "v1.36.3"),
+            (
+                "etcd Version: 3.6.16\nGit SHA: x\nGo Version: go1.26.8",
+                "v3.6.16",
+            ),
+            ("v1.38.0-alpha.0+ab", "v1.38.0-alpha.0+ab"),
+        ] {
+            write_executable(&program, format!("#!/bin/sh\ncat <<'X'\n{output}\nX\n"));
+            assert_eq!(query_version(&program, &[]).unwrap().tagged(), expected);
+        }
+    }
+}

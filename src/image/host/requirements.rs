@@ -1,0 +1,112 @@
+//! Checks that this machine has the programs, permissions and disk space for a build.
+
+use std::path::Path;
+
+use nix::sys::statvfs::statvfs;
+use nix::unistd::geteuid;
+
+use super::platform::is_installed;
+use crate::image::error::ImageError;
+
+/// The programs that make a root file system, each with its Debian package.
+const ROOTFS_PROGRAMS: [(&str, &str); 3] = [
+    ("debootstrap", "debootstrap"),
+    ("chroot", "coreutils"),
+    ("unshare", "util-linux"),
+];
+
+/// What the remaining parts of a build ask of this machine.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Requirements<'a> {
+    pub(crate) compiles_go: bool,
+    pub(crate) builds_rootfs: bool,
+    /// Only needed for a root file system.
+    pub(crate) debian_mirror: Option<&'a str>,
+    /// In the cache folder.
+    pub(crate) disk_bytes: u64,
+}
+
+impl Requirements<'_> {
+    /// Reports everything that is missing at once, before anything is built.
+    pub(crate) fn check(&self, cache_dir: &Path) -> Result<(), ImageError> {
+        let mut problems = Vec::new();
+        if self.compiles_go && !is_installed("go") {
+            let problem = "no `go` in PATH, which builds Kubernetes, etcd, CoreDNS and crictl: install Go (Debian: golang-go), or take binaries from a folder";
+            problems.push(problem.to_owned());
+        }
+        if self.builds_rootfs {
+            problems.extend(self.rootfs_problems());
+        }
+        if let Some(problem) = self.disk_problem(cache_dir) {
+            problems.push(problem);
+        }
+
+        if problems.is_empty() {
+            Ok(())
+        } else {
+            Err(ImageError::UnmetRequirements { problems })
+        }
+    }
+
+    fn rootfs_problems(&self) -> Vec<String> {
+        let mut problems = Vec::new();
+        for (program, package) in ROOTFS_PROGRAMS {
+            if !is_installed(program) {
+                problems.push(format!("no `{program}` in PATH, which makes the root file system: apt-get install {package}"));
+            }
+        }
+        if !geteuid().is_root() {
+            let problem =
+                "the root file system can be made by root only: run this command as root (sudo)";
+            problems.push(problem.to_owned());
+        }
+        if self.debian_mirror.is_none() {
+            let problem =
+                "no Debian mirror in /etc/apt/sources.list.d or /etc/apt/sources.list: set one";
+            problems.push(problem.to_owned());
+        }
+        problems
+    }
+
+    /// `None` also if the free space is unknown.
+    fn disk_problem(&self, cache_dir: &Path) -> Option<String> {
+        let disk = statvfs(cache_dir).ok()?;
+        let free_bytes = disk.fragment_size().saturating_mul(disk.blocks_available());
+        if free_bytes >= self.disk_bytes {
+            return None;
+        }
+
+        Some(format!(
+            "{} has {} free and the build needs about {}: free some space, or name a cache folder on another disk in XDG_CACHE_HOME",
+            cache_dir.display(),
+            format_mebibytes(free_bytes),
+            format_mebibytes(self.disk_bytes)
+        ))
+    }
+}
+
+fn format_mebibytes(bytes: u64) -> String {
+    format!("{} MiB", bytes >> 20)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn everything_that_is_missing_is_named_at_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let requirements = Requirements {
+            compiles_go: false,
+            builds_rootfs: true,
+            debian_mirror: None,
+            disk_bytes: u64::MAX,
+        };
+
+        let error = requirements.check(dir.path()).unwrap_err().to_string();
+
+        for part in ["mirror", "MiB free", "XDG_CACHE_HOME"] {
+            assert!(error.contains(part), "{error}");
+        }
+    }
+}

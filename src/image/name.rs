@@ -1,0 +1,80 @@
+//! The names of images: `REGISTRY/REPOSITORY:TAG@DIGEST`.
+
+use super::default_versions::{RELEASE_ETCD_REPOSITORY, RELEASE_REPOSITORY};
+use super::error::ImageError;
+use super::version::Version;
+
+const MAX_TAG_BYTES: usize = 128;
+
+pub(super) fn without_digest(name: &str) -> &str {
+    name.split_once('@').map_or(name, |(name, _digest)| name)
+}
+
+pub(super) fn repository(name: &str) -> &str {
+    let (repository, _tag) = split_tag(without_digest(name));
+    repository
+}
+
+/// The version in a name such as `kindest/node:v1.36.4`.
+pub(super) fn version_in_tag(name: &str) -> Option<Version> {
+    let (_repository, tag) = split_tag(without_digest(name));
+    Version::try_parse(tag?)
+}
+
+/// A colon before the last slash is that of a registry's port.
+fn split_tag(name: &str) -> (&str, Option<&str>) {
+    match name.rsplit_once(':') {
+        Some((repository, tag)) if !tag.contains('/') => (repository, Some(tag)),
+        _ => (name, None),
+    }
+}
+
+/// Checks the name for a new image, and adds `:latest` if it has no tag.
+pub(super) fn full_name(name: &str) -> Result<String, ImageError> {
+    let (repository, tag) = split_tag(name);
+    let tag = tag.unwrap_or("latest");
+
+    if is_valid_tag(tag) && repository.split('/').all(is_valid_repository_part) {
+        return Ok(format!("{repository}:{tag}"));
+    }
+    Err(ImageError::Version {
+        what: "image name",
+        given: name.to_owned(),
+        why: "only lower-case letters, digits and . _ - / are allowed before the colon, and up to 128 letters, digits and . _ - after it",
+        like: "joinder/node:mine",
+    })
+}
+
+fn is_valid_tag(tag: &str) -> bool {
+    let has_valid_length = (1..=MAX_TAG_BYTES).contains(&tag.len());
+    let has_valid_characters = tag
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    has_valid_length && has_valid_characters && !tag.starts_with(['.', '-'])
+}
+
+fn is_valid_repository_part(part: &str) -> bool {
+    let has_valid_characters = part
+        .chars()
+        .all(|c| is_lowercase_or_digit(c) || "._-:".contains(c));
+    has_valid_characters
+        && part.starts_with(is_lowercase_or_digit)
+        && part.ends_with(is_lowercase_or_digit)
+}
+
+fn is_lowercase_or_digit(c: char) -> bool {
+    c.is_ascii_lowercase() || c.is_ascii_digit()
+}
+
+/// The name of the node image that joinder derives for a release. Default for `etcd`: the one that its kubeadm installs.
+pub(super) fn derived_node_image_name(kubernetes: &Version, etcd: Option<&Version>) -> String {
+    let name = format!("{RELEASE_REPOSITORY}:v{}", kubernetes.in_image_tag());
+    match etcd {
+        Some(etcd) => format!("{name}-etcd{}", etcd.in_image_tag()),
+        None => name,
+    }
+}
+
+pub(super) fn derived_etcd_image_name(etcd: &Version) -> String {
+    format!("{RELEASE_ETCD_REPOSITORY}:v{}", etcd.in_image_tag())
+}

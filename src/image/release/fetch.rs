@@ -1,0 +1,187 @@
+//! Gets the files of a Kubernetes release from any supported source.
+
+use std::fs;
+use std::path::Path;
+
+pub(crate) use super::download::LocalFiles;
+use super::download::{Downloader, RETRY_PAUSES};
+use super::error::ReleaseError;
+use super::from_image::extract_files;
+use super::locate::locate;
+use super::source::{FilePaths, Origin, VERSION_FILE, What};
+use crate::engine::Runtime;
+use crate::image::error::{ImageError, PathContext};
+use crate::image::host::binaries::KUBERNETES_BINARIES;
+use crate::image::host::files::create_dirs;
+use crate::image::session::{OnProgress, Session};
+use crate::image::version::Version;
+use crate::sys::stop::Stop;
+
+/// `get build-artifacts`: puts files into an existing folder. Each file is written atomically, after its published checksum was verified.
+///
+/// # Errors
+/// [`ImageError::Release`]; files that were already finished stay.
+pub async fn get_artifacts(
+    source: &Origin,
+    requested: What,
+    dir: &Path,
+    engine: Option<&dyn Runtime>,
+    stop: &Stop,
+    on_progress: &OnProgress<'_>,
+) -> Result<(), ImageError> {
+    if !dir.is_dir() {
+        let error = ReleaseError::MissingDestination(dir.to_owned());
+        return Err(ImageError::release(source, error));
+    }
+
+    let fetcher = Fetcher {
+        dir,
+        local_files: LocalFiles::Copy,
+        engine,
+        stop,
+        on_progress,
+    };
+    fetcher.fetch_files(source, requested, "").await?;
+    Ok(())
+}
+
+/// Puts the programs of a released version into `dir/bin`, which saves compiling them.
+pub(crate) async fn fetch_programs(
+    version: &Version,
+    dir: &Path,
+    stop: &Stop,
+    on_progress: &OnProgress<'_>,
+) -> Result<(), ImageError> {
+    let source = Origin::Label(format!("release/{}", version.tagged()));
+    let fetcher = Fetcher {
+        dir,
+        local_files: LocalFiles::Copy,
+        engine: None,
+        stop,
+        on_progress,
+    };
+    fetcher
+        .fetch_files(&source, What::AllPrograms, "bin")
+        .await?;
+
+    let programs = KUBERNETES_BINARIES.check_folder(&dir.join("bin"))?;
+    if programs.version != *version {
+        let error = ReleaseError::ProgramsOfOtherVersion {
+            version: programs.version.tagged(),
+        };
+        return Err(ImageError::release(&source, error));
+    }
+    Ok(())
+}
+
+pub(crate) struct FetchedFiles {
+    /// Only known if all files are requested.
+    version: Option<String>,
+    pub(crate) paths: FilePaths,
+}
+
+/// All files of a release.
+#[derive(Debug)]
+pub(crate) struct FetchedRelease {
+    /// `v1.36.3`.
+    pub(crate) version: String,
+    pub(crate) paths: FilePaths,
+}
+
+/// Stores files in subfolders of `dir`.
+pub(crate) struct Fetcher<'a> {
+    pub(crate) dir: &'a Path,
+    pub(crate) local_files: LocalFiles,
+    /// Only needed if the source is a node image.
+    pub(crate) engine: Option<&'a dyn Runtime>,
+    pub(crate) stop: &'a Stop,
+    pub(crate) on_progress: &'a OnProgress<'a>,
+}
+
+impl Fetcher<'_> {
+    pub(crate) async fn fetch_release(
+        &self,
+        source: &Origin,
+        subfolder: &str,
+    ) -> Result<FetchedRelease, ImageError> {
+        let FetchedFiles { version, paths } =
+            self.fetch_files(source, What::All, subfolder).await?;
+        match version {
+            Some(version) => Ok(FetchedRelease { version, paths }),
+            None => Err(ImageError::release(source, ReleaseError::NoVersion)),
+        }
+    }
+
+    pub(crate) async fn fetch_files(
+        &self,
+        source: &Origin,
+        requested: What,
+        subfolder: &str,
+    ) -> Result<FetchedFiles, ImageError> {
+        let dir = self.dir.join(subfolder);
+        create_dirs(&dir)?;
+
+        match source {
+            Origin::Image(image) => self.fetch_from_image(image, requested, &dir).await,
+            _ => self.locate_and_download(source, requested, &dir).await,
+        }
+    }
+
+    async fn locate_and_download(
+        &self,
+        source: &Origin,
+        requested: What,
+        dir: &Path,
+    ) -> Result<FetchedFiles, ImageError> {
+        let result = tokio::select! {
+            biased;
+            () = self.stop.soft.cancelled() => return Err(ImageError::stopped(format!("find {source}"))),
+            result = locate(source, requested) => result,
+        };
+        let located = result.map_err(|error| ImageError::release(source, error))?;
+
+        let downloader = Downloader {
+            destination_dir: dir,
+            local_files: self.local_files,
+            retry_pauses: &RETRY_PAUSES,
+            stop: self.stop,
+            on_progress: self.on_progress,
+        };
+        let paths = downloader.store_all(&located).await?;
+        Ok(FetchedFiles {
+            version: located.version.as_ref().map(Version::tagged),
+            paths,
+        })
+    }
+
+    async fn fetch_from_image(
+        &self,
+        image: &str,
+        requested: What,
+        dir: &Path,
+    ) -> Result<FetchedFiles, ImageError> {
+        let Some(engine) = self.engine else {
+            return Err(ImageError::release(image, ReleaseError::ImageWithoutEngine));
+        };
+        let session = Session {
+            engine,
+            stop: self.stop,
+            on_progress: self.on_progress,
+        };
+        let mut paths = extract_files(session, image, requested, dir).await?;
+
+        let version = match paths.get(VERSION_FILE) {
+            Some(path) => Some(
+                fs::read_to_string(path)
+                    .path_context("read", dir)?
+                    .trim()
+                    .to_owned(),
+            ),
+            None => None,
+        };
+        if self.local_files == LocalFiles::UseInPlace {
+            paths.remove(VERSION_FILE);
+        }
+        Ok(FetchedFiles { version, paths })
+    }
+}

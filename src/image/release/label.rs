@@ -1,0 +1,184 @@
+//! Resolves the labels of Kubernetes' releases. A label such as `ci/latest-1.36` is a small text file with a version.
+
+use std::io::{self, Read};
+use std::path::Path;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::task::block_in_place;
+use tokio_util::sync::CancellationToken;
+
+use super::error::ReleaseError;
+use super::http;
+use super::layout::{Location, label_location, mirror_hint};
+use crate::image::error::ImageError;
+use crate::image::version::{MinorVersion, Version};
+use crate::sys::input;
+use crate::sys::wait::{Attempt, Patience, wait};
+
+const MAX_VERSION_FILE_BYTES: u64 = 1_024;
+/// How much of an invalid label an error shows.
+const EXCERPT_CHARS: usize = 80;
+/// A server that answers at all does so within this time.
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(15);
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The result of resolving a label without the network.
+enum LocalResolution {
+    Resolved(Version),
+    NeedsDownload { url: String },
+}
+
+/// The version of a label, `v1.36.3`. It blocks during a request; `release/v1.36.3` and `v1.36.3` need none.
+// RENAME: resolve_release_label
+pub fn version_of_label(label: &str) -> Result<String, String> {
+    match resolve_label_blocking(label) {
+        Ok(version) => Ok(version.tagged()),
+        Err(error) => Err(error.to_string()),
+    }
+}
+
+/// Only needs a tokio runtime if it has to download.
+fn resolve_label_blocking(label: &str) -> Result<Version, ReleaseError> {
+    match resolve_locally(label)? {
+        LocalResolution::Resolved(version) => Ok(version),
+        LocalResolution::NeedsDownload { url } => {
+            block_in_place(|| Handle::current().block_on(download_label(label, &url)))
+        }
+    }
+}
+
+pub(super) async fn resolve_label(label: &str) -> Result<Version, ReleaseError> {
+    match resolve_locally(label)? {
+        LocalResolution::Resolved(version) => Ok(version),
+        LocalResolution::NeedsDownload { url } => download_label(label, &url).await,
+    }
+}
+
+/// The newest release of a minor version. Before the first one, the newest pre-release.
+pub(crate) async fn newest_release(minor: MinorVersion) -> Result<Version, ImageError> {
+    let stable_label = format!("release/stable-{minor}");
+    let latest_label = format!("release/latest-{minor}");
+    let version = match resolve_label(&stable_label).await {
+        Ok(version) => version,
+        Err(stable_error) => resolve_label(&latest_label)
+            .await
+            .map_err(|_| ImageError::release(&stable_label, stable_error))?,
+    };
+
+    if version.minor_version() != minor {
+        let error = ReleaseError::LabelOfOtherMinor {
+            version: version.tagged(),
+        };
+        return Err(ImageError::release(&format!("the label of {minor}"), error));
+    }
+    Ok(version)
+}
+
+fn resolve_locally(label: &str) -> Result<LocalResolution, ReleaseError> {
+    let (channel, name) = label.split_once('/').unwrap_or(("", label));
+    let has_channel = matches!(channel, "ci" | "release");
+
+    if (has_channel || channel.is_empty())
+        && let Some(version) = Version::try_parse(name)
+    {
+        return Ok(LocalResolution::Resolved(version));
+    }
+
+    let leaves_layout = name.split('/').any(|part| part == "..");
+    if !has_channel || name.is_empty() || leaves_layout {
+        return Err(ReleaseError::NotALabel(label.to_owned()));
+    }
+
+    match label_location(channel, name) {
+        Location::Url(url) => Ok(LocalResolution::NeedsDownload { url }),
+        Location::Local(path) => read_label(label, &path).map(LocalResolution::Resolved),
+    }
+}
+
+fn read_label(label: &str, path: &Path) -> Result<Version, ReleaseError> {
+    let text = read_version_file(path).map_err(|source| ReleaseError::UnreadableLabel {
+        label: label.to_owned(),
+        path: path.to_owned(),
+        source,
+    })?;
+    parse_label_text(label, &text)
+}
+
+async fn download_label(label: &str, url: &str) -> Result<Version, ReleaseError> {
+    let text = download_version_file(&format!("label {label}"), url).await?;
+    parse_label_text(label, &text)
+}
+
+fn parse_label_text(label: &str, text: &str) -> Result<Version, ReleaseError> {
+    let text = text.trim();
+    Version::try_parse(text).ok_or_else(|| ReleaseError::LabelWithoutVersion {
+        label: label.to_owned(),
+        excerpt: text.chars().take(EXCERPT_CHARS).collect(),
+    })
+}
+
+pub(super) fn read_version_file(path: &Path) -> io::Result<String> {
+    let file = input::open(path)?;
+    io::read_to_string(file.take(MAX_VERSION_FILE_BYTES))
+}
+
+/// `description` names the file in errors.
+pub(super) async fn download_version_file(
+    description: &str,
+    url: &str,
+) -> Result<String, ReleaseError> {
+    let patience = Patience {
+        limit: DOWNLOAD_TIMEOUT,
+        every: RETRY_INTERVAL,
+        stop: CancellationToken::new(),
+    };
+
+    let result = wait(description, &patience, || try_download(url)).await;
+    result.map_err(|source| ReleaseError::TextDownload {
+        source,
+        hint: mirror_hint(url),
+    })
+}
+
+async fn try_download(url: &str) -> Attempt<String> {
+    match http::get_text(url).await {
+        Ok(text) => Attempt::Done(text),
+        Err(error) if error.is_transient() => Attempt::NotYet(error.to_string()),
+        Err(error) => Attempt::Never(error.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_stands_for_itself() {
+        for (label, expected) in [
+            ("v1.36.3", "v1.36.3"),
+            ("1.36.3", "v1.36.3"),
+            ("release/v1.36.0", "v1.36.0"),
+            ("ci/v1.37.0-a.1+b", "v1.37.0-a.1+b"),
+        ] {
+            assert_eq!(version_of_label(label).as_deref(), Ok(expected), "{label}");
+        }
+    }
+
+    #[test]
+    fn a_text_without_a_channel_and_a_name_is_no_label() {
+        for label in [
+            "",
+            "latest",
+            "stable",
+            "beta/x",
+            "ci/",
+            "ci/../x",
+            "./dir",
+            "https://x/y",
+        ] {
+            let error = version_of_label(label).expect_err(label);
+            assert!(error.contains("is not a label"), "{label}");
+        }
+    }
+}

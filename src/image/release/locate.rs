@@ -1,0 +1,245 @@
+//! Determines the locations of the requested files. Only labels and the version are read.
+
+use std::path::Path;
+
+use super::error::{ReleaseError, file_error};
+use super::label::{download_version_file, read_version_file, resolve_label};
+use super::layout::{Location, artifact_location};
+use super::source::{IMAGE_ARCHIVES, Origin, VERSION_FILE, What, is_image_archive};
+use crate::image::host::files::list_names;
+use crate::image::version::Version;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct LocatedFiles {
+    /// Only if all files are requested.
+    pub(super) version: Option<Version>,
+    pub(super) files: Vec<LocatedFile>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct LocatedFile {
+    /// The name under which it is stored.
+    pub(super) name: String,
+    pub(super) location: Location,
+}
+
+impl LocatedFiles {
+    pub(super) fn add(&mut self, name: &str, location: Location) {
+        let name = name.to_owned();
+        self.files.push(LocatedFile { name, location });
+    }
+}
+
+pub(super) async fn locate(source: &Origin, requested: What) -> Result<LocatedFiles, ReleaseError> {
+    match source {
+        Origin::Label(label) => locate_by_label(label, requested).await,
+        Origin::Url(url) => locate_on_server(url, requested).await,
+        Origin::Local(path) => locate_on_disk(path, requested),
+        Origin::Image(_) => Err(ReleaseError::InsideImage),
+    }
+}
+
+async fn locate_by_label(label: &str, requested: What) -> Result<LocatedFiles, ReleaseError> {
+    let version = resolve_label(label).await?;
+    let channel = label.split('/').next().unwrap_or_default();
+
+    let mut located = LocatedFiles::default();
+    for name in requested.file_names() {
+        located.add(name, artifact_location(channel, &version, name));
+    }
+    if requested.includes_version() {
+        located.version = Some(version);
+    }
+    Ok(located)
+}
+
+async fn locate_on_server(folder_url: &str, requested: What) -> Result<LocatedFiles, ReleaseError> {
+    let mut located = LocatedFiles::default();
+    for name in requested.file_names() {
+        located.add(name, Location::Url(format!("{folder_url}/{name}")));
+    }
+
+    if requested.includes_version() {
+        let url = format!("{folder_url}/{VERSION_FILE}");
+        let text = download_version_file(VERSION_FILE, &url).await?;
+        located.version = Some(parse_version_file(&text)?);
+    }
+    Ok(located)
+}
+
+fn locate_on_disk(path: &Path, requested: What) -> Result<LocatedFiles, ReleaseError> {
+    let metadata = path.metadata().map_err(ReleaseError::UnknownSource)?;
+    if metadata.is_dir() {
+        locate_in_folder(path, requested)
+    } else {
+        locate_single_file(path, requested)
+    }
+}
+
+/// A single file is used for whatever is requested, regardless of its name.
+fn locate_single_file(path: &Path, requested: What) -> Result<LocatedFiles, ReleaseError> {
+    let file_name = path.file_name().unwrap_or_default().to_string_lossy();
+    let name: &str = match requested {
+        What::Kubeadm => "kubeadm",
+        What::Kubelet => "kubelet",
+        What::AnyImages => &file_name,
+        _ => return Err(ReleaseError::NotAFolder),
+    };
+
+    let mut located = LocatedFiles::default();
+    located.add(name, Location::Local(path.to_owned()));
+    Ok(located)
+}
+
+fn locate_in_folder(dir: &Path, requested: What) -> Result<LocatedFiles, ReleaseError> {
+    let mut names = required_names(dir, requested)?;
+    check_complete(dir, &names, requested)?;
+
+    let mut located = LocatedFiles::default();
+    if requested == What::All {
+        let text = read_version_file(&dir.join(VERSION_FILE))
+            .map_err(file_error(Path::new(VERSION_FILE)))?;
+        located.version = Some(parse_version_file(&text)?);
+
+        // such as coredns and pause, in a folder that was extracted from an image
+        let mut further_images = list_image_archives(dir)?;
+        further_images.retain(|name| !IMAGE_ARCHIVES.contains(&name.as_str()));
+        names.extend(further_images);
+    }
+
+    for name in names {
+        located.add(&name, Location::Local(dir.join(&name)));
+    }
+    Ok(located)
+}
+
+fn required_names(dir: &Path, requested: What) -> Result<Vec<String>, ReleaseError> {
+    if requested != What::AnyImages {
+        return Ok(requested
+            .file_names()
+            .into_iter()
+            .map(str::to_owned)
+            .collect());
+    }
+
+    let archives = list_image_archives(dir)?;
+    if archives.is_empty() {
+        return Err(ReleaseError::NoArchives);
+    }
+    Ok(archives)
+}
+
+fn check_complete(dir: &Path, names: &[String], requested: What) -> Result<(), ReleaseError> {
+    let mut missing = names.to_vec();
+    if requested.includes_version() {
+        missing.push(VERSION_FILE.to_owned());
+    }
+    missing.retain(|name| !dir.join(name).is_file());
+
+    if missing.is_empty() {
+        Ok(())
+    } else {
+        Err(ReleaseError::MissingFiles(missing))
+    }
+}
+
+fn list_image_archives(dir: &Path) -> Result<Vec<String>, ReleaseError> {
+    let mut names = list_names(dir).map_err(ReleaseError::UnreadableFolder)?;
+    names.retain(|name| is_image_archive(name) && dir.join(name).is_file());
+    names.sort();
+    Ok(names)
+}
+
+fn parse_version_file(text: &str) -> Result<Version, ReleaseError> {
+    let text = text.trim();
+    Version::try_parse(text).ok_or_else(|| ReleaseError::InvalidVersionFile(text.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use tempfile::TempDir;
+
+    use super::*;
+    use crate::image::host;
+
+    fn folder_with(names: &[&str]) -> TempDir {
+        let dir = tempfile::tempdir().unwrap();
+        for &name in names {
+            let contents = if name == VERSION_FILE {
+                "v1.37.2\n"
+            } else {
+                name
+            };
+            std::fs::write(dir.path().join(name), contents).unwrap();
+        }
+        dir
+    }
+
+    fn located_names(path: &Path, requested: What) -> Vec<String> {
+        let located = locate_on_disk(path, requested).unwrap();
+        located.files.into_iter().map(|file| file.name).collect()
+    }
+
+    fn locate_error(path: &Path, requested: What) -> String {
+        locate_on_disk(path, requested).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn a_complete_folder_gives_the_requested_files() {
+        let mut names = What::All.file_names();
+        names.extend(["version", "other.tar", "README"]);
+        let dir = folder_with(&names);
+
+        let release = locate_on_disk(dir.path(), What::All).unwrap();
+        assert_eq!(release.version.unwrap().tagged(), "v1.37.2");
+        assert_eq!(release.files.len(), 8, "the further image too");
+
+        let images = locate_on_disk(dir.path(), What::AnyImages).unwrap();
+        assert_eq!(images.version, None);
+        assert_eq!(images.files.len(), 5);
+        assert_eq!(images.files[4].name, "other.tar");
+
+        assert_eq!(located_names(dir.path(), What::Kubelet), ["kubelet"]);
+    }
+
+    #[test]
+    fn the_error_names_what_a_folder_lacks() {
+        let incomplete = folder_with(&["kubeadm", "kube-proxy.tar"]);
+        let error = locate_error(incomplete.path(), What::All);
+        assert!(
+            error.contains("it has no kubelet, kubectl, kube-apiserver.tar,"),
+            "{error}"
+        );
+        assert!(error.ends_with("kube-scheduler.tar, version"), "{error}");
+
+        let without_images = folder_with(&["version", "x"]);
+        assert!(locate_error(without_images.path(), What::AnyImages).contains("no *.tar"));
+
+        let nowhere = without_images.path().join("nowhere");
+        assert!(locate_error(&nowhere, What::Kubeadm).contains("No such file"));
+    }
+
+    #[test]
+    fn a_single_file_is_what_is_asked_for_but_never_a_release() {
+        let dir = folder_with(&["mine", "some.tar"]);
+        let program = dir.path().join("mine");
+        let archive = dir.path().join("some.tar");
+
+        assert_eq!(located_names(&program, What::Kubeadm), ["kubeadm"]);
+        assert_eq!(located_names(&archive, What::AnyImages), ["some.tar"]);
+        assert!(locate_error(&program, What::All).contains("a folder is needed"));
+    }
+
+    #[tokio::test]
+    async fn versions_lead_into_the_layout_of_releases() {
+        let source = "v1.38.0-alpha.0+ab".parse().unwrap();
+
+        let located = locate(&source, What::Kubeadm).await.unwrap();
+
+        let Location::Url(url) = &located.files[0].location else {
+            panic!("{located:?}");
+        };
+        let path = format!("/ci/v1.38.0-alpha.0+ab/bin/linux/{}/kubeadm", host::arch());
+        assert!(url.ends_with(&path), "{url}");
+    }
+}

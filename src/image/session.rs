@@ -1,0 +1,21 @@
+//! What every operation on images needs from its caller.
+
+use crate::engine::Runtime;
+use crate::sys::stop::Stop;
+
+/// Receives messages about the progress, one line each.
+pub(crate) type OnProgress<'a> = dyn Fn(&str) + Send + Sync + 'a;
+
+/// The engine to work in, the user's request to stop, and where the progress is reported.
+#[derive(Clone, Copy)]
+pub(crate) struct Session<'a> {
+    pub(crate) engine: &'a dyn Runtime,
+    pub(crate) stop: &'a Stop,
+    pub(crate) on_progress: &'a OnProgress<'a>,
+}
+
+impl Session<'_> {
+    pub(crate) fn report(&self, message: &str) {
+        (self.on_progress)(message);
+    }
+}
