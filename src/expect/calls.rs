@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Check, Expectation, Seen, StepKind};
-use crate::event::{EtcdCall, Judgement, Verdict};
+use super::{Check, Conclusion, Expectation, Seen, StepKind};
+use crate::event::{EtcdCall, Judgement};
 use crate::fault::Cause;
-use crate::step::Join;
 use crate::workflow::Compare;
 
-/// What kubeadm calls.
+/// The methods of etcd that kubeadm calls.
 const METHODS: [&str; 7] = [
     "MemberAdd",
     "MemberList",
@@ -22,7 +21,9 @@ const METHODS: [&str; 7] = [
     "Range",
 ];
 /// A verdict names at most this many events.
-const MOST_EVIDENCE: usize = 20;
+const MAX_EVIDENCE: usize = 20;
+/// How a workflow writes the answer to a call that has succeeded.
+const OK_ANSWER: &str = "ok";
 
 /// How often kubeadm calls etcd.
 ///
@@ -54,193 +55,220 @@ pub(super) struct CallCount {
 }
 
 impl Expectation for CallCounts {
-    fn check(&self, at: &mut Check<'_, '_>) {
-        let recorded = at
-            .faults
-            .iter()
-            .any(|fault| matches!(fault.on.cause, Some(Cause::Call(_))));
-        if !recorded
-            && !matches!(
-                at.step,
-                StepKind::Join(Join {
-                    watch_calls: true,
-                    ..
-                })
-            )
-        {
-            at.wrong_with(
+    fn check(&self, context: &mut Check<'_, '_>) {
+        if !are_calls_recorded(context) {
+            context.report_with_help(
                 "no calls are recorded in this task",
                 "use a task with `join`, and set its `watchCalls: true`",
             );
         }
         if self.0.is_empty() {
-            at.wrong_with(
+            context.report_with_help(
                 "`calls` expects nothing",
                 "write it as in `[{method: MemberAdd, count: 1}]`",
             );
         }
-        for (index, calls) in self.0.iter().enumerate() {
-            let mut at = at.index(index);
-            at.bounds("count", Some(calls.count));
-            if !METHODS.contains(&calls.method.as_str()) {
-                at.key("method").wrong_with(
-                    format!("{:?} is not a call to etcd", calls.method),
-                    format!("use {}", METHODS.join(", ")),
-                );
-            }
+
+        for (index, expected) in self.0.iter().enumerate() {
+            expected.check(&mut context.at_index(index));
         }
     }
 
     fn describe(&self) -> String {
-        self.0
-            .iter()
-            .map(CallCount::describe)
-            .collect::<Vec<_>>()
-            .join(", ")
+        let descriptions: Vec<String> = self.0.iter().map(CallCount::describe).collect();
+        descriptions.join(", ")
     }
 
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        self.0.iter().map(|calls| calls.verdict(seen)).collect()
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        let mut judgements = Vec::new();
+        for expected in &self.0 {
+            let name = format!("calls {}", expected.method);
+            judgements.push(
+                expected
+                    .conclude(context)
+                    .into_judgement(name, expected.describe()),
+            );
+        }
+        judgements
     }
 }
 
+/// Whether there is a proxy between kubeadm and etcd in this task.
+fn are_calls_recorded(context: &Check<'_, '_>) -> bool {
+    let has_call_trigger = context
+        .faults
+        .iter()
+        .any(|fault| matches!(fault.on.cause, Some(Cause::Call(_))));
+    let watches_calls = matches!(context.step, StepKind::Join(join) if join.watch_calls);
+    has_call_trigger || watches_calls
+}
+
 impl CallCount {
-    fn describe(&self) -> String {
-        let answer = self
-            .answer
-            .as_ref()
-            .map(|answer| format!(" answered with {answer:?}"))
-            .unwrap_or_default();
-        format!("{} {}{answer}", self.count, self.method)
+    fn check(&self, context: &mut Check<'_, '_>) {
+        context.check_bounds("count", Some(self.count));
+
+        if !METHODS.contains(&self.method.as_str()) {
+            context.at_key("method").report_with_help(
+                format!("{:?} is not a call to etcd", self.method),
+                format!("use {}", METHODS.join(", ")),
+            );
+        }
     }
 
-    fn verdict(&self, seen: &Seen<'_>) -> Judgement {
-        let faults = &seen.state.faults;
-        let here: Vec<&(u64, EtcdCall)> = faults
-            .each
-            .iter()
-            .filter(|(_, call)| seen.window.holds(call.ended))
-            .collect();
-        let mut answers: BTreeMap<&str, usize> = BTreeMap::new();
-        let mut meant = Vec::new();
-        for (seq, call) in here.iter().filter(|(_, call)| call.method == self.method) {
-            let answer = if call.answered == Some(0) {
-                "ok"
-            } else {
-                call.said.as_str()
-            };
-            *answers.entry(answer).or_default() += 1;
-            if self.answer.as_ref().is_none_or(|wanted| {
-                answer == wanted || wanted != "ok" && answer.contains(wanted.as_str())
-            }) {
-                meant.push(*seq);
-            }
-        }
-        let each: Vec<String> = answers
-            .iter()
-            .map(|(answer, times)| format!("{times} with {answer:?}"))
-            .collect();
-        let each = if each.is_empty() {
-            "never called".to_owned()
-        } else {
-            format!("answered {}", each.join(", "))
-        };
-        let (verdict, saw) = if here.is_empty() {
-            (
-                Verdict::Inconclusive,
-                "no calls from kubeadm to etcd were recorded".to_owned(),
-            )
-        } else if faults
-            .forgotten
-            .is_some_and(|last| last >= seen.window.from)
-        {
-            (
-                Verdict::Inconclusive,
-                "there were too many calls to record".to_owned(),
-            )
-        } else {
-            let verdict = if self.count.holds(meant.len()) {
-                Verdict::Pass
-            } else {
-                Verdict::Fail
-            };
-            (verdict, format!("{}; {} {each}", meant.len(), self.method))
-        };
-        meant.truncate(MOST_EVIDENCE);
-        Judgement {
-            name: format!("calls {}", self.method),
-            verdict,
-            wanted: self.describe(),
-            saw,
-            evidence: meant,
+    fn describe(&self) -> String {
+        let Self {
+            method,
+            answer,
+            count,
+        } = self;
+        match answer {
+            Some(answer) => format!("{count} {method} answered with {answer:?}"),
+            None => format!("{count} {method}"),
         }
     }
+
+    fn conclude(&self, context: &Seen<'_>) -> Conclusion {
+        let proxy = &context.state.faults;
+        let calls_in_task: Vec<_> = proxy
+            .each
+            .iter()
+            .filter(|(_, call)| context.window.contains(call.ended))
+            .collect();
+        if calls_in_task.is_empty() {
+            return Conclusion::inconclusive("no calls from kubeadm to etcd were recorded");
+        }
+
+        let mut count_by_answer: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut matching_events = Vec::new();
+        for (seq, call) in calls_in_task {
+            if call.method != self.method {
+                continue;
+            }
+            let answer = answer_of(call);
+            *count_by_answer.entry(answer).or_default() += 1;
+            if self.matches_answer(answer) {
+                matching_events.push(*seq);
+            }
+        }
+
+        let has_forgotten_calls = proxy
+            .forgotten
+            .is_some_and(|last| last >= context.window.from);
+        let conclusion = if has_forgotten_calls {
+            Conclusion::inconclusive("there were too many calls to record")
+        } else {
+            let count = matching_events.len();
+            let answers = describe_answers(&count_by_answer);
+            Conclusion::pass_if(
+                self.count.holds(count),
+                format!("{count}; {} {answers}", self.method),
+            )
+        };
+
+        matching_events.truncate(MAX_EVIDENCE);
+        conclusion.with_evidence(matching_events)
+    }
+
+    fn matches_answer(&self, answer: &str) -> bool {
+        match self.answer.as_deref() {
+            None => true,
+            Some(OK_ANSWER) => answer == OK_ANSWER,
+            Some(part_of_error) => answer.contains(part_of_error),
+        }
+    }
+}
+
+/// `ok`, or etcd's error.
+fn answer_of(call: &EtcdCall) -> &str {
+    if call.answered == Some(0) {
+        OK_ANSWER
+    } else {
+        &call.said
+    }
+}
+
+fn describe_answers(count_by_answer: &BTreeMap<&str, usize>) -> String {
+    if count_by_answer.is_empty() {
+        return "never called".to_owned();
+    }
+
+    let counts: Vec<String> = count_by_answer
+        .iter()
+        .map(|(answer, count)| format!("{count} with {answer:?}"))
+        .collect();
+    format!("answered {}", counts.join(", "))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Entry, Event};
-    use crate::expect::registry::test;
+    use crate::event::{Event, Verdict};
+    use crate::expect::fixture::{
+        apply_event, assert_judgement, at_second, between_seconds, judge_first,
+    };
     use crate::state::ClusterState;
-    use crate::sys::clock::Stamp;
 
-    fn at(s: u64) -> Stamp {
-        Stamp {
-            mono: s * 1_000_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    fn judged(state: &ClusterState, answer: Option<&str>, count: usize) -> (Verdict, String) {
-        let calls = CallCount {
+    fn judge_member_adds(state: &ClusterState, answer: Option<&str>, count: usize) -> Judgement {
+        let expected = CallCount {
             method: "MemberAdd".into(),
             answer: answer.map(str::to_owned),
             count: Compare::just(count),
         };
-        let judgement = test::judge(&CallCounts(vec![calls]), state, (at(10), at(20))).remove(0);
-        (judgement.verdict, judgement.saw)
+        judge_first(
+            &CallCounts(vec![expected]),
+            state,
+            between_seconds(10, 20),
+            &[],
+        )
     }
 
     #[test]
     fn calls_count_by_method_and_answer_within_the_step() {
         let mut state = ClusterState::default();
-        for (s, method, answered, said) in [
+        for (second, method, status, error) in [
             (5, "MemberAdd", 0, ""),
             (11, "MemberList", 0, ""),
             (12, "MemberAdd", 14, "too many learner members"),
             (13, "MemberAdd", 0, ""),
         ] {
-            let (method, said, endpoint) = (method.to_owned(), said.to_owned(), String::new());
+            let time = at_second(second);
             let call = EtcdCall {
-                method,
-                endpoint,
-                began: at(s),
-                ended: at(s),
-                answered: Some(answered),
-                said,
+                method: method.into(),
+                endpoint: String::new(),
+                began: time,
+                ended: time,
+                answered: Some(status),
+                said: error.into(),
                 disturbed: None,
             };
-            state.apply(&Entry {
-                seq: s,
-                at: at(s),
-                event: Event::Proxied {
+            apply_event(
+                &mut state,
+                second,
+                time,
+                Event::Proxied {
                     node: "cp-2".into(),
                     call,
                 },
-            });
+            );
         }
-        let saw = r#"2; MemberAdd answered 1 with "ok", 1 with "too many learner members""#;
-        assert_eq!(judged(&state, None, 2), (Verdict::Pass, saw.into()));
+
+        let actual = r#"2; MemberAdd answered 1 with "ok", 1 with "too many learner members""#;
+        assert_judgement(&judge_member_adds(&state, None, 2), Verdict::Pass, actual);
         assert_eq!(
-            judged(&state, None, 3).0,
+            judge_member_adds(&state, None, 3).verdict,
             Verdict::Fail,
             "one was before the step"
         );
-        assert_eq!(judged(&state, Some("ok"), 1).0, Verdict::Pass);
-        assert_eq!(judged(&state, Some("too many learner"), 0).0, Verdict::Fail);
         assert_eq!(
-            judged(&ClusterState::default(), None, 0).0,
+            judge_member_adds(&state, Some("ok"), 1).verdict,
+            Verdict::Pass
+        );
+        assert_eq!(
+            judge_member_adds(&state, Some("too many learner"), 0).verdict,
+            Verdict::Fail
+        );
+        assert_eq!(
+            judge_member_adds(&ClusterState::default(), None, 0).verdict,
             Verdict::Inconclusive,
             "there was no proxy"
         );

@@ -1,5 +1,6 @@
-//! Helpers to check one expectation before the run.
+//! Finds mistakes in one expectation before the run.
 
+use super::Component;
 use crate::cluster::{Empty, Topology, look_up};
 use crate::fault::Fault;
 use crate::step::Join;
@@ -17,14 +18,16 @@ pub(crate) enum StepKind<'a> {
     Other,
 }
 
-/// The expectation's place in the file, and its task.
+/// An expectation's place in the file, and the task that it belongs to.
+// RENAME: CheckContext
 pub(crate) struct Check<'a, 'f> {
-    /// What the task does.
     pub(crate) step: StepKind<'a>,
-    /// Faults of the task.
+    /// The faults of the task itself.
     pub(crate) faults: &'a [Fault],
     /// Faults from earlier tasks that are still active.
+    // RENAME: earlier_faults
     pub(crate) standing: &'a [Fault],
+    // RENAME: topology
     pub(crate) nodes: &'a Topology,
     pub(crate) load: &'a Load,
     pub(crate) path: Path,
@@ -32,17 +35,17 @@ pub(crate) struct Check<'a, 'f> {
 }
 
 impl<'f> Check<'_, 'f> {
-    /// One of its keys.
-    pub(crate) fn key(&mut self, key: &'static str) -> Check<'_, 'f> {
-        self.at(self.path.key(key))
+    /// The context for one key of the current value.
+    pub(super) fn at_key(&mut self, key: &'static str) -> Check<'_, 'f> {
+        self.at_path(self.path.key(key))
     }
 
-    /// An item of its list.
-    pub(crate) fn index(&mut self, index: usize) -> Check<'_, 'f> {
-        self.at(self.path.index(index))
+    /// The context for one item of the current list.
+    pub(super) fn at_index(&mut self, index: usize) -> Check<'_, 'f> {
+        self.at_path(self.path.index(index))
     }
 
-    fn at(&mut self, path: Path) -> Check<'_, 'f> {
+    fn at_path(&mut self, path: Path) -> Check<'_, 'f> {
         Check {
             path,
             findings: self.findings,
@@ -50,54 +53,65 @@ impl<'f> Check<'_, 'f> {
         }
     }
 
-    /// Reports a mistake.
-    pub(crate) fn wrong(&mut self, what: impl Into<String>) {
-        self.findings.wrong(&self.path, what);
+    pub(super) fn report(&mut self, mistake: impl Into<String>) {
+        self.findings.wrong(&self.path, mistake);
     }
 
-    /// Reports a mistake, and how to fix it.
-    pub(crate) fn wrong_with(&mut self, what: impl Into<String>, help: impl Into<String>) {
-        self.findings.wrong_with(&self.path, what, help);
+    pub(super) fn report_with_help(&mut self, mistake: impl Into<String>, help: impl Into<String>) {
+        self.findings.wrong_with(&self.path, mistake, help);
     }
 
     /// Reports bounds that no value can meet.
-    pub(crate) fn bounds<T: Comparable>(&mut self, key: &'static str, bounds: Option<Compare<T>>) {
-        if let Some(why) = bounds.and_then(|bounds| bounds.wrong()) {
-            self.key(key).wrong(why);
+    pub(super) fn check_bounds<T: Comparable>(
+        &mut self,
+        key: &'static str,
+        bounds: Option<Compare<T>>,
+    ) {
+        if let Some(mistake) = bounds.and_then(|bounds| bounds.wrong()) {
+            self.at_key(key).report(mistake);
         }
     }
 
-    /// Reports a mistake if the load of joinder's own clients is disabled.
-    pub(crate) fn needs_load(&mut self) {
+    /// Reports a mistake if joinder's test clients are turned off.
+    pub(super) fn require_load(&mut self) {
         if self.load.off {
-            self.wrong_with(
+            self.report_with_help(
                 "this is judged by the requests of joinder's test clients, but `load` is `off`",
                 "remove `off` from `load`",
             );
         }
     }
 
-    /// Does this select exactly one node? Reports a mistake otherwise.
-    pub(crate) fn one_node(&mut self, pick: &Pick) -> bool {
-        let meant = look_up(
-            &Selector(vec![pick.clone()]),
+    /// Reports a mistake at the component's key if the cluster does not have it.
+    pub(super) fn require_component(&mut self, component: Component) {
+        if self.nodes.is_etcd_alone() && component.is_part_of_kubernetes() {
+            let mistake = format!("there is no {component}, because this cluster has only etcd");
+            self.at_key(component.as_str()).report(mistake);
+        }
+    }
+
+    /// Returns whether this selects exactly one node, and reports a mistake otherwise.
+    pub(super) fn require_one_node(&mut self, pick: &Pick) -> bool {
+        let selector = Selector(vec![pick.clone()]);
+        let selected = look_up(
+            &selector,
             self.nodes,
             Empty::Never,
             &self.path,
             self.findings,
         );
-        if meant.unknown || meant.nodes.len() > 1 {
-            self.wrong_with(
+
+        if selected.unknown || selected.nodes.len() > 1 {
+            self.report_with_help(
                 format!("`{pick}` does not select exactly one node"),
                 format!("nodes: {}", self.nodes.words()),
             );
         }
-        meant.nodes.len() == 1
+        selected.nodes.len() == 1
     }
 
-    /// Does this select only workers?
-    pub(crate) fn only_workers(&self, selector: &Selector) -> bool {
-        let meant = self.nodes.selected(selector);
-        !meant.nodes.is_empty() && meant.workers() == meant.nodes.len()
+    pub(super) fn selects_only_workers(&self, selector: &Selector) -> bool {
+        let selected = self.nodes.selected(selector);
+        !selected.nodes.is_empty() && selected.workers() == selected.nodes.len()
     }
 }

@@ -8,7 +8,6 @@ use crate::event::{Judgement, StepFailure, Verdict};
 /// The part of a task that has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailedPart {
-    /// The step.
     Step,
     /// The expectation with this key.
     Expectation(&'static str),
@@ -19,7 +18,6 @@ pub enum FailedPart {
 /// One thing that went wrong: the join of one node, one text in a log, one verdict.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// Where it went wrong.
     pub part: FailedPart,
     /// The node that it is about, if it is about one.
     pub node: Option<String>,
@@ -28,7 +26,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// A failure of the step.
+    // RENAME: from_step
     pub fn of_step(failure: &StepFailure) -> Self {
         Self {
             part: FailedPart::Step,
@@ -38,11 +36,11 @@ impl Failure {
     }
 
     /// One failure for each of these verdicts that has failed.
+    // RENAME: from_judgements
     pub fn of_verdicts(part: FailedPart, judgements: &[Judgement]) -> Vec<Self> {
-        let failed = judgements
+        judgements
             .iter()
-            .filter(|judgement| judgement.verdict == Verdict::Fail);
-        failed
+            .filter(|judgement| judgement.verdict == Verdict::Fail)
             .map(|judgement| Self {
                 part,
                 node: None,
@@ -55,7 +53,6 @@ impl Failure {
 /// What a task's expectations make of the events.
 #[derive(Clone, Debug, Default)]
 pub struct Assessment {
-    /// The verdicts.
     pub judgements: Vec<Judgement>,
     /// What the failed verdicts consist of.
     pub failures: Vec<Failure>,

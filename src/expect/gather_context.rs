@@ -1,199 +1,232 @@
 //! What an expectation can do after its step: wait for the cluster, and query it.
 
 use std::cell::{Cell, RefCell};
+use std::fmt::Display;
 use std::time::Duration;
 
-use super::join_results::{explained, failed};
+use thiserror::Error;
+
+use super::join_results::{are_all_spans_known, has_failed_join};
 use super::{Seen, Window};
 use crate::cluster::member_list;
 use crate::cluster::node::Node;
 use crate::event::{Event, Evidence, Member, Readiness, Work};
 use crate::state::ClusterState;
-use crate::step::World;
+use crate::step::{StepError, World};
 use crate::sys::clock::Stamp;
 use crate::sys::stop::Stop;
 use crate::sys::wait::{Patience, last_seen};
 
 /// How long etcd may need to settle after a step.
-pub(super) const SETTLE: Duration = Duration::from_secs(10);
+pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long nodes may need to become Ready.
-pub(super) const READY: Duration = Duration::from_mins(2);
-/// How long it may take until the parts of a join are published.
-const SPANS: Duration = Duration::from_secs(1);
-/// Time between two samples.
-const EVERY: Duration = Duration::from_millis(200);
-/// Time limit of one member's answer.
-const ANSWER: Duration = Duration::from_secs(3);
+pub(super) const READY_TIMEOUT: Duration = Duration::from_mins(2);
+/// The parts of a join are published slightly after its node is Ready.
+const SPANS_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long one member may need to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The time after a step, in which its expectations are gathered.
+/// Why a query to etcd has no answer.
+#[derive(Debug, Error)]
+pub(super) enum QueryError<E: Display> {
+    #[error(transparent)]
+    NoCluster(StepError),
+    /// The error of each member.
+    #[error("{}", join_errors(.0))]
+    NoMemberAnswered(Vec<E>),
+}
+
+fn join_errors(errors: &[impl Display]) -> String {
+    let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
+    texts.join("; ")
+}
+
+/// Gathers the evidence for a task's expectations, after its step has ended.
+// RENAME: GatherContext
 pub(crate) struct Ask<'a> {
     pub(super) world: &'a World,
-    pub(super) task: usize,
-    pub(super) began: Stamp,
-    ended: Stamp,
-    /// After a failed step nothing new will appear, so each wait is short.
-    failed: bool,
+    pub(super) task_index: usize,
+    pub(super) step_began: Stamp,
+    step_ended: Stamp,
+    step_failed: bool,
     stop: &'a Stop,
-    /// Did the stop end a wait early?
-    interrupted: Cell<bool>,
-    /// When the last wait ended.
-    to: Cell<Stamp>,
+    /// Whether the stop has ended a wait early.
+    was_interrupted: Cell<bool>,
+    last_wait_ended: Cell<Stamp>,
     evidence: RefCell<Vec<Evidence>>,
 }
 
 impl<'a> Ask<'a> {
-    /// Starts when the step has ended. `before`: evidence from before the step.
     pub(crate) fn new(
         world: &'a World,
-        task: usize,
-        (began, ended): (Stamp, Stamp),
-        failed: bool,
+        task_index: usize,
+        (step_began, step_ended): (Stamp, Stamp),
+        step_failed: bool,
         stop: &'a Stop,
-        before: Vec<Evidence>,
+        evidence_before_step: Vec<Evidence>,
     ) -> Self {
         Self {
             world,
-            task,
-            began,
-            ended,
-            failed,
+            task_index,
+            step_began,
+            step_ended,
+            step_failed,
             stop,
-            interrupted: Cell::new(false),
-            to: Cell::new(ended),
-            evidence: RefCell::new(before),
+            was_interrupted: Cell::new(false),
+            last_wait_ended: Cell::new(step_ended),
+            evidence: RefCell::new(evidence_before_step),
         }
     }
 
     /// Publishes evidence, which the verdicts are based on.
     pub(super) fn publish(&self, evidence: Evidence) {
         self.world.events.publish(Event::Evidence {
-            index: self.task,
+            index: self.task_index,
             evidence: evidence.clone(),
         });
         self.evidence.borrow_mut().push(evidence);
     }
 
-    /// Samples until `enough` returns true or the time is up; returns the last sample. Everything until then counts as part of the task.
-    pub(super) async fn until<T>(
-        &self,
-        limit: Duration,
-        sample: impl AsyncFnMut() -> T,
-        enough: impl Fn(&T) -> bool,
-    ) -> T {
-        let limit = if self.failed {
-            limit.min(ANSWER)
-        } else {
-            limit
-        };
-        let last = last_seen(
-            &Patience {
-                limit,
-                every: EVERY,
-                stop: self.stop.soft.clone(),
-            },
-            sample,
-            &enough,
-        )
-        .await;
-        if self.stop.soft.is_cancelled() && !enough(&last) {
-            self.interrupted.set(true);
-        }
-        self.to.set(Stamp::now());
-        last
+    /// Publishes that this work has lasted from the end of the step until now.
+    pub(super) fn publish_work(&self, work: Work) {
+        self.world
+            .events
+            .worked(work, &self.world.topology.name, self.step_ended);
     }
 
-    /// Waits until `holds` returns true or the time is up.
-    pub(super) async fn until_seen(&self, limit: Duration, holds: impl Fn(&Seen<'_>) -> bool) {
-        self.until(limit, async || self.seen(&holds), |holds| *holds)
+    /// Queries the member list, and publishes it as evidence.
+    pub(super) async fn publish_members(&self) {
+        let members = self.query_members().await;
+        self.publish(Evidence::Members {
+            members: members.map_err(|error| error.to_string()),
+        });
+    }
+
+    /// Samples until `is_done` accepts a sample or the time is up, and returns the last sample. Everything until then counts as part of
+    /// the task.
+    pub(super) async fn sample_until<T>(
+        &self,
+        timeout: Duration,
+        sample: impl AsyncFnMut() -> T,
+        is_done: impl Fn(&T) -> bool,
+    ) -> T {
+        // After a failed step, nothing new will appear.
+        let limit = if self.step_failed {
+            timeout.min(ANSWER_TIMEOUT)
+        } else {
+            timeout
+        };
+        let options = Patience {
+            limit,
+            every: SAMPLE_INTERVAL,
+            stop: self.stop.soft.clone(),
+        };
+
+        let last_sample = last_seen(&options, sample, &is_done).await;
+
+        if self.stop.soft.is_cancelled() && !is_done(&last_sample) {
+            self.was_interrupted.set(true);
+        }
+        self.last_wait_ended.set(Stamp::now());
+        last_sample
+    }
+
+    /// Waits until the events meet the condition, or the time is up.
+    pub(super) async fn wait_until(
+        &self,
+        timeout: Duration,
+        condition: impl Fn(&Seen<'_>) -> bool,
+    ) {
+        self.sample_until(timeout, async || self.seen(&condition), |is_met| *is_met)
             .await;
     }
 
-    /// Reads what was seen so far. `read` must be fast, because it blocks all events.
+    /// Reads what the events have shown so far. `read` must be fast, because it blocks all events.
+    // RENAME: read_current
     pub(crate) fn seen<T>(&self, read: impl FnOnce(&Seen<'_>) -> T) -> T {
         self.world
             .events
-            .state(|state| self.by(&state.cluster, Stamp::now(), read))
+            .state(|state| self.read_until(&state.cluster, Stamp::now(), read))
     }
 
-    /// Ends the time after the step: the verdicts are based on what was seen until then.
+    /// Ends the task's window, and calls `judge` with what the events have shown until then.
+    ///
     /// `None` if the stop ended a wait early: the cluster might still have reached the expected state.
-    pub(crate) async fn end<T>(self, read: impl FnOnce(&Seen<'_>) -> T) -> Option<T> {
-        // the parts of a join are published slightly after the node is Ready
-        self.until_seen(SPANS, |seen| explained(seen.state, seen.window))
-            .await;
-        if self.interrupted.get() {
+    // RENAME: finish
+    pub(crate) async fn end<T>(self, judge: impl FnOnce(&Seen<'_>) -> T) -> Option<T> {
+        self.wait_until(SPANS_TIMEOUT, are_all_spans_known).await;
+        if self.was_interrupted.get() {
             return None;
         }
-        if self.seen(|seen| failed(seen).next().is_some()) {
-            self.publish(Evidence::Members {
-                members: self.members().await,
-            });
+
+        if self.seen(has_failed_join) {
+            self.publish_members().await;
         }
-        let window = Evidence::Window {
-            only: None,
-            to: self.to.get(),
+
+        let window_end = self.last_wait_ended.get();
+        let event = Event::Evidence {
+            index: self.task_index,
+            evidence: Evidence::Window {
+                only: None,
+                to: window_end,
+            },
         };
-        let window = Event::Evidence {
-            index: self.task,
-            evidence: window,
-        };
-        // a copy, because some verdicts take seconds
+        // A copy, because some verdicts take seconds.
         let state = self
             .world
             .events
-            .publish_and_read(window, |state| state.cluster.clone());
-        Some(self.by(&state, self.to.get(), read))
+            .publish_and_read(event, |state| state.cluster.clone());
+
+        Some(self.read_until(&state, window_end, judge))
     }
 
-    fn by<T>(&self, state: &ClusterState, to: Stamp, read: impl FnOnce(&Seen<'_>) -> T) -> T {
+    fn read_until<T>(
+        &self,
+        state: &ClusterState,
+        window_end: Stamp,
+        read: impl FnOnce(&Seen<'_>) -> T,
+    ) -> T {
         read(&Seen {
             state,
             topology: &self.world.topology,
             versions: (self.world.kubernetes(), self.world.images.etcd.as_deref()),
             window: Window {
-                from: self.began,
-                to,
+                from: self.step_began,
+                to: window_end,
             },
-            ended: self.ended,
+            ended: self.step_ended,
             evidence: &self.evidence.borrow(),
         })
     }
 
-    /// The Node objects from an API server.
-    pub(super) async fn ready_nodes(&self) -> Result<Readiness, String> {
-        let cluster = self.world.cluster().map_err(|e| e.to_string())?;
-        cluster
-            .ready_nodes()
-            .await
-            .map(|(ready, waiting)| Readiness { ready, waiting })
+    /// The Node objects from an API server, in the form of [`Evidence::Nodes`].
+    pub(super) async fn query_readiness(&self) -> Result<Readiness, String> {
+        let cluster = self.world.cluster().map_err(|error| error.to_string())?;
+        let (ready, waiting) = cluster.ready_nodes().await?;
+        Ok(Readiness { ready, waiting })
     }
 
-    /// Publishes how long something took since the end of the step.
-    pub(super) fn worked(&self, work: Work) {
-        self.world
-            .events
-            .worked(work, &self.world.topology.name, self.ended);
-    }
-
-    /// The list from the first voter that answers; learners and stopped members do not.
-    pub(super) async fn members(&self) -> Result<Vec<Member>, String> {
-        self.first_answer(async |node| member_list(node, ANSWER).await)
+    /// The list of the first voter that answers; learners and stopped members do not.
+    pub(super) async fn query_members(&self) -> Result<Vec<Member>, QueryError<String>> {
+        self.query_any_member(async |node| member_list(node, ANSWER_TIMEOUT).await)
             .await
     }
 
-    /// The first answer of a node with an etcd member.
-    pub(super) async fn first_answer<T>(
+    /// Tries the nodes with an etcd member one after the other, and returns the first answer.
+    pub(super) async fn query_any_member<T, E: Display>(
         &self,
-        ask: impl AsyncFn(&Node) -> Result<T, String>,
-    ) -> Result<T, String> {
-        let cluster = self.world.cluster().map_err(|e| e.to_string())?;
-        let mut why = Vec::new();
+        query: impl AsyncFn(&Node) -> Result<T, E>,
+    ) -> Result<T, QueryError<E>> {
+        let cluster = self.world.cluster().map_err(QueryError::NoCluster)?;
+
+        let mut errors = Vec::new();
         for node in cluster.with_member() {
-            match ask(node).await {
+            match query(node).await {
                 Ok(answer) => return Ok(answer),
-                Err(e) => why.push(e),
+                Err(error) => errors.push(error),
             }
         }
-        Err(why.join("; "))
+        Err(QueryError::NoMemberAnswered(errors))
     }
 }

@@ -7,6 +7,7 @@ use crate::event::upstream::etcd::CONNECTED_FOR;
 use crate::event::{Moment, SpanKind};
 use crate::state::{ClusterState, KubeadmRun, Life};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
 /// kubeadm retries twice a second, so a node that waits this long for an occupied learner slot has been refused.
 const CERTAIN_WAIT: Duration = Duration::from_secs(1);
@@ -22,7 +23,7 @@ pub(super) enum MissingLine {
 
 impl fmt::Display for MissingLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (part, evidence) = match self {
+        let (part, remark) = match self {
             Self::Part(part) => (part.as_str(), ""),
             Self::Refusal => (
                 SpanKind::SlotWait.as_str(),
@@ -31,7 +32,7 @@ impl fmt::Display for MissingLine {
         };
         write!(
             f,
-            "kubeadm printed no line that joinder knows as the start of {part}{evidence}; this kubeadm may word it differently"
+            "kubeadm printed no line that joinder knows as the start of {part}{remark}; this kubeadm may word it differently"
         )
     }
 }
@@ -42,48 +43,44 @@ pub(super) fn find_missing_line(
     node: &str,
     runs: &[&KubeadmRun],
 ) -> Option<MissingLine> {
-    let unmarked = required_parts(state, node, runs)
-        .into_iter()
-        .find(|part| runs.iter().all(|run| !run.marks.contains_key(part)));
-    if let Some(part) = unmarked {
-        return Some(MissingLine::Part(part));
+    for part in required_parts(state, node, runs) {
+        if !runs.iter().any(|run| has_line_for(run, part)) {
+            return Some(MissingLine::Part(part));
+        }
     }
 
-    let mut without_wait = runs
-        .iter()
-        .filter(|run| !run.marks.contains_key(&SpanKind::SlotWait));
-    without_wait
-        .any(|run| run.add_was_refused || waited_for_slot(state, node, run))
-        .then_some(MissingLine::Refusal)
+    for run in runs {
+        if !has_line_for(run, SpanKind::SlotWait)
+            && (run.add_was_refused || waited_for_slot(state, node, run))
+        {
+            return Some(MissingLine::Refusal);
+        }
+    }
+    None
+}
+
+fn has_line_for(run: &KubeadmRun, part: SpanKind) -> bool {
+    run.marks.contains_key(&part)
 }
 
 /// The parts that the join has certainly gone through.
 fn required_parts(state: &ClusterState, node: &str, runs: &[&KubeadmRun]) -> Vec<SpanKind> {
-    let has_joined = runs.last().is_some_and(|run| run.passed());
-    let is_control_plane = state.nodes.get(node).is_some_and(|node| node.has_member);
-    let was_prepared = runs
-        .iter()
-        .any(|run| run.marks.contains_key(&SpanKind::Prepare));
-
-    let began = runs.first().map(|run| run.began);
-    let member_was = |moment| {
-        let mut sights = state
-            .lives
-            .values()
-            .filter(|life| life.is_on(node))
-            .filter_map(|life| life.sight(moment));
-        sights.any(|sight| began.is_some_and(|began| sight.at >= began))
+    let (Some(first_run), Some(last_run)) = (runs.first(), runs.last()) else {
+        return Vec::new();
     };
-    let has_new_member = has_joined && member_was(Moment::Announced);
+
+    let has_joined = last_run.passed();
+    let is_control_plane = state.nodes.get(node).is_some_and(|node| node.has_member);
+    let was_prepared = runs.iter().any(|run| has_line_for(run, SpanKind::Prepare));
+    let has_new_member =
+        has_joined && member_reached(state, node, Moment::Announced, first_run.began);
+    let member_has_started = member_reached(state, node, Moment::Started, first_run.began);
 
     let parts = [
         (SpanKind::Discovery, has_joined || was_prepared),
         (SpanKind::Preflight, has_joined || was_prepared),
         (SpanKind::Prepare, has_joined),
-        (
-            SpanKind::EtcdStart,
-            has_new_member || member_was(Moment::Started),
-        ),
+        (SpanKind::EtcdStart, has_new_member || member_has_started),
         (SpanKind::EtcdPublish, has_new_member),
         (SpanKind::KubeletCertificate, has_joined),
         (SpanKind::ReadinessFloor, has_joined && is_control_plane),
@@ -95,40 +92,65 @@ fn required_parts(state: &ClusterState, node: &str, runs: &[&KubeadmRun]) -> Vec
         .collect()
 }
 
+/// Whether a member of the node was observed to reach this moment at `since` or later.
+fn member_reached(state: &ClusterState, node: &str, moment: Moment, since: Stamp) -> bool {
+    state
+        .lives
+        .values()
+        .filter(|member| member.is_on(node))
+        .filter_map(|member| member.sight(moment))
+        .any(|observation| observation.at >= since)
+}
+
 /// Whether the member lists show that the learner slot was occupied while this command was ready to add its member.
 fn waited_for_slot(state: &ClusterState, node: &str, run: &KubeadmRun) -> bool {
-    let (from, to) = match (run.first_add, run.marks.get(&SpanKind::EtcdStart)) {
-        (Some(first_add), Some(announced)) => (first_add, *announced),
-        (Some(first_add), None) => (first_add, run.ended.unwrap_or(first_add)),
-        (None, Some(announced)) => (
-            run.marks
-                .get(&SpanKind::Prepare)
-                .copied()
-                .unwrap_or(run.began),
-            *announced,
-        ),
-        (None, None) => return false,
+    let Some(adding) = time_spent_adding(run) else {
+        return false;
     };
 
-    let others = state.lives.values().filter(|life| !life.is_on(node));
-    others
-        .filter_map(|life| slot_occupied(life, to))
-        .any(|(since, until)| until.min(to).since(since.max(from)) >= CERTAIN_WAIT)
+    state
+        .lives
+        .values()
+        .filter(|member| !member.is_on(node))
+        .filter_map(|member| time_in_slot(member, adding.end))
+        .any(|occupied| overlap(occupied, adding) >= CERTAIN_WAIT)
+}
+
+/// From when the command was ready to add its member until it had done so, or ended. `None` if its output shows neither.
+fn time_spent_adding(run: &KubeadmRun) -> Option<TimeRange> {
+    let announced = run.marks.get(&SpanKind::EtcdStart).copied();
+
+    if let Some(first_add) = run.first_add {
+        let end = announced.or(run.ended).unwrap_or(first_add);
+        return Some(TimeRange::new(first_add, end));
+    }
+
+    let prepared = run
+        .marks
+        .get(&SpanKind::Prepare)
+        .copied()
+        .unwrap_or(run.began);
+    announced.map(|announced| TimeRange::new(prepared, announced))
 }
 
 /// When etcd added no other member because of this one: while it was a learner, and for 5 s from its first connection.
-fn slot_occupied(life: &Life, now: Stamp) -> Option<(Stamp, Stamp)> {
-    let announced = life.sight(Moment::Announced)?.at;
-    let until = match life.sight(Moment::Promoted) {
-        Some(promoted) => promoted.at.max(
-            life.sight(Moment::Started)
-                .unwrap_or(promoted)
-                .at
-                .after(CONNECTED_FOR),
-        ),
-        None => life
-            .sight(Moment::Removed)
-            .map_or(now, |removed| removed.at),
+/// `None` if it never was a learner.
+fn time_in_slot(member: &Life, now: Stamp) -> Option<TimeRange> {
+    let announced = member.sight(Moment::Announced)?;
+
+    let end = if let Some(promoted) = member.sight(Moment::Promoted) {
+        let started = member.sight(Moment::Started).unwrap_or(promoted);
+        promoted.at.max(started.at.after(CONNECTED_FOR))
+    } else if let Some(removed) = member.sight(Moment::Removed) {
+        removed.at
+    } else {
+        now
     };
-    Some((announced, until))
+    Some(TimeRange::new(announced.at, end))
+}
+
+fn overlap(first: TimeRange, second: TimeRange) -> Duration {
+    let start = first.start.max(second.start);
+    let end = first.end.min(second.end);
+    end.since(start)
 }

@@ -9,14 +9,20 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
 use serde::de::{self, Deserializer, MapAccess, Visitor};
 
-use super::join_results::{ends, failed, left};
-use super::{Ask, Check, Expectation, FailedPart, Failure, SETTLE, Seen, StepKind, oracle};
+use super::join_results::{
+    NO_JOIN_ENDED, Residues, end_events, ended_joins, first_failed, has_failed_join, judge_residue,
+    lacks_result, nodes_with_failed_join,
+};
+use super::{
+    Ask, Check, Conclusion, Expectation, FailedPart, Failure, SETTLE_TIMEOUT, Seen, StepKind,
+    oracle,
+};
 use crate::event::{Evidence, Judgement, Verdict};
 use crate::state::KubeadmRun;
 use crate::step::World;
 use crate::workflow::{Pick, Residue};
 
-const DOC: &str = r"How the joins of the task end.
+const SCHEMA_DESCRIPTION: &str = r"How the joins of the task end.
 
 ```yaml
 - name: fill the slot
@@ -44,290 +50,311 @@ pub enum Joins {
     /// As the oracle predicts.
     Oracle,
     /// These fail, and all others succeed.
-    These(Vec<(Pick, JoinEnd)>),
+    Failing(Vec<(Pick, ExpectedFailure)>),
 }
 
 /// How one join ends.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct JoinEnd {
+#[schemars(rename = "JoinEnd")]
+pub struct ExpectedFailure {
     /// kubeadm fails with an error that contains this text; `it was killed` if a fault did that.
     pub fails: String,
     /// What the join left behind in etcd.
     pub residue: Option<Residue>,
 }
 
-impl Joins {
-    /// Can the result be as expected if this many joins failed and nothing else did?
-    pub(crate) fn allow(&self, failed: usize) -> bool {
-        match self {
-            Self::Ok => false,
-            Self::Oracle => true,
-            Self::These(these) => these.len() == failed,
-        }
-    }
-
-    /// The nodes whose joins have failed with the expected error. Those failures do not count against the step.
-    pub(super) fn failed_as_expected(&self, seen: &Seen<'_>) -> BTreeSet<String> {
-        if *self == Self::Oracle {
-            let as_predicted = oracle::verdict(seen).verdict == Verdict::Pass;
-            return failed(seen).filter(|_| as_predicted).cloned().collect();
-        }
-
-        let ends = ends(seen.state, seen.window);
-        let mut expected = self.expected_ends(seen);
-        expected.retain(|node, end| {
-            ends.get(node.as_str())
-                .is_some_and(|runs| one(Some(&end.fails), runs).0 == Verdict::Pass)
-        });
-        expected.into_keys().collect()
-    }
-
-    /// How joins are to fail, by the name of the node.
-    fn expected_ends(&self, seen: &Seen<'_>) -> BTreeMap<String, &JoinEnd> {
-        let Self::These(these) = self else {
-            return BTreeMap::new();
-        };
-        these
-            .iter()
-            .map(|(pick, end)| (seen.node(pick), end))
-            .collect()
-    }
-
-    /// The verdict on each node that was to fail, or whose join has ended.
-    fn judge_nodes(&self, seen: &Seen<'_>) -> Vec<NodeVerdict> {
-        let expected = self.expected_ends(seen);
-        let ends = ends(seen.state, seen.window);
-        let residues = seen.residues();
-
-        let mut all = Vec::new();
-        for node in expected
-            .keys()
-            .filter(|node| !ends.contains_key(node.as_str()))
-        {
-            let saw = format!("{node}: no end of a kubeadm join was recorded");
-            all.push(NodeVerdict {
-                node: node.clone(),
-                verdict: Verdict::Inconclusive,
-                saw,
-            });
-        }
-        for (node, runs) in ends {
-            let end = expected.get(node);
-            let (mut verdict, result) = one(end.map(|end| end.fails.as_str()), &runs);
-            let mut saw = format!("{node}: {result}");
-            if let Some(expected) = end.and_then(|end| end.residue) {
-                let joined = runs.iter().all(|run| run.passed());
-                let (of_residue, residue) = if joined {
-                    (Verdict::Fail, "none, because it joined".to_owned())
-                } else {
-                    left(expected, residues.get(node))
-                };
-                verdict = verdict.max(of_residue);
-                saw = format!("{saw}; residue of {node}: {residue}");
-            }
-            all.push(NodeVerdict {
-                node: node.to_owned(),
-                verdict,
-                saw,
-            });
-        }
-        all
-    }
-
-    fn verdict(&self, seen: &Seen<'_>) -> Judgement {
-        if *self == Self::Oracle {
-            return oracle::verdict(seen);
-        }
-
-        let nodes = self.judge_nodes(seen);
-        let verdict = nodes
-            .iter()
-            .map(|node| node.verdict)
-            .max()
-            .unwrap_or(Verdict::Inconclusive);
-        let each: Vec<&str> = nodes.iter().map(|node| node.saw.as_str()).collect();
-        let saw = if each.is_empty() {
-            "no end of a kubeadm join was recorded".to_owned()
-        } else {
-            each.join("; ")
-        };
-        let evidence = ends(seen.state, seen.window)
-            .values()
-            .flatten()
-            .map(|end| end.seq)
-            .collect();
-        Judgement {
-            name: "joins".into(),
-            verdict,
-            wanted: self.describe(),
-            saw,
-            evidence,
+impl ExpectedFailure {
+    fn describe(&self, node: &Pick) -> String {
+        let failure = format!("{node} fails with {:?}", self.fails);
+        match self.residue {
+            Some(residue) => format!("{failure} and leaves {}", residue.as_str()),
+            None => failure,
         }
     }
 }
 
 /// Whether one node's join ended as expected.
-struct NodeVerdict {
+struct NodeConclusion {
     node: String,
-    verdict: Verdict,
-    saw: String,
+    conclusion: Conclusion,
+}
+
+impl Joins {
+    /// Can the result be as expected if this many joins failed and nothing else did?
+    // RENAME: allows_failed_joins
+    pub(crate) fn allow(&self, failed_joins: usize) -> bool {
+        match self {
+            Self::Ok => false,
+            Self::Oracle => true,
+            Self::Failing(failures) => failures.len() == failed_joins,
+        }
+    }
+
+    /// The nodes whose joins have failed with the expected error. Those failures do not count against the step.
+    pub(super) fn nodes_failed_as_expected(&self, context: &Seen<'_>) -> BTreeSet<String> {
+        if *self == Self::Oracle {
+            return match oracle::judge(context).verdict {
+                Verdict::Pass => nodes_with_failed_join(context).into_iter().collect(),
+                _ => BTreeSet::new(),
+            };
+        }
+
+        let joins = ended_joins(context);
+        let mut nodes = BTreeSet::new();
+        for (node, expected) in self.expected_failures(context) {
+            if let Some(runs) = joins.get(node.as_str())
+                && judge_error(runs, Some(&expected.fails)).verdict == Verdict::Pass
+            {
+                nodes.insert(node);
+            }
+        }
+        nodes
+    }
+
+    /// How joins are to fail, by the name of the node.
+    fn expected_failures(&self, context: &Seen<'_>) -> BTreeMap<String, &ExpectedFailure> {
+        let Self::Failing(failures) = self else {
+            return BTreeMap::new();
+        };
+        failures
+            .iter()
+            .map(|(pick, failure)| (context.node_name(pick), failure))
+            .collect()
+    }
+
+    fn expects_residue(&self) -> bool {
+        match self {
+            Self::Ok => false,
+            Self::Oracle => true,
+            Self::Failing(failures) => failures
+                .iter()
+                .any(|(_, failure)| failure.residue.is_some()),
+        }
+    }
+
+    /// Judges each node that was to fail, or whose join has ended.
+    fn judge_nodes(&self, context: &Seen<'_>) -> Vec<NodeConclusion> {
+        let expected_failures = self.expected_failures(context);
+        let joins = ended_joins(context);
+        let residues = context.residues();
+        let mut nodes = Vec::new();
+
+        for node in expected_failures.keys() {
+            if !joins.contains_key(node.as_str()) {
+                let conclusion = Conclusion::inconclusive(NO_JOIN_ENDED).with_subject(node);
+                nodes.push(NodeConclusion {
+                    node: node.clone(),
+                    conclusion,
+                });
+            }
+        }
+
+        for (node, runs) in joins {
+            let expected = expected_failures.get(node).copied();
+            let conclusion = judge_node(node, &runs, expected, &residues);
+            nodes.push(NodeConclusion {
+                node: node.to_owned(),
+                conclusion,
+            });
+        }
+        nodes
+    }
+
+    fn judgement(&self, context: &Seen<'_>) -> Judgement {
+        if *self == Self::Oracle {
+            return oracle::judge(context);
+        }
+
+        let parts: Vec<Conclusion> = self
+            .judge_nodes(context)
+            .into_iter()
+            .map(|node| node.conclusion)
+            .collect();
+        let conclusion = if parts.is_empty() {
+            Conclusion::inconclusive(NO_JOIN_ENDED)
+        } else {
+            Conclusion::combine(parts, "; ")
+        };
+
+        conclusion
+            .with_evidence(end_events(&ended_joins(context)))
+            .into_judgement("joins", self.describe())
+    }
+}
+
+/// Judges the error of a node's join and what it left in etcd. Without an expected failure, it has to succeed.
+fn judge_node(
+    node: &str,
+    runs: &[&KubeadmRun],
+    expected: Option<&ExpectedFailure>,
+    residues: &Residues,
+) -> Conclusion {
+    let expected_error = expected.map(|failure| failure.fails.as_str());
+    let of_error = judge_error(runs, expected_error).with_subject(node);
+
+    let Some(expected_residue) = expected.and_then(|failure| failure.residue) else {
+        return of_error;
+    };
+    let of_residue = match first_failed(runs) {
+        Some(_) => judge_residue(residues, node, expected_residue),
+        None => Conclusion::fail("none, because it joined"),
+    };
+    let of_residue = of_residue.with_subject(&format!("residue of {node}"));
+
+    Conclusion::combine(vec![of_error, of_residue], "; ")
+}
+
+/// Whether a join has failed with an error that contains the expected text, or has succeeded if there is none.
+fn judge_error(runs: &[&KubeadmRun], expected_error: Option<&str>) -> Conclusion {
+    let Some(failed_run) = first_failed(runs) else {
+        return Conclusion::pass_if(expected_error.is_none(), "joined");
+    };
+
+    let error = failed_run.failure().unwrap_or_default();
+    if lacks_result(failed_run) {
+        return Conclusion::inconclusive(error);
+    }
+
+    let is_expected = expected_error.is_some_and(|text| error.contains(text));
+    Conclusion::pass_if(is_expected, error)
+}
+
+fn check_failures(failures: &[(Pick, ExpectedFailure)], context: &mut Check<'_, '_>) {
+    if failures.is_empty() {
+        context.report_with_help(
+            "`joins` names no node",
+            "write `joins: ok` if all succeed, or `cp3: {fails: TEXT}`",
+        );
+    }
+
+    for (pick, failure) in failures {
+        let is_one_node = context.require_one_node(pick);
+        if is_one_node && matches!(pick, Pick::First | Pick::ControlPlane(1)) {
+            context.report("the first control plane is created by `init` and does not join");
+        }
+        if failure.fails.is_empty() {
+            context.report_with_help(
+                format!("{pick}: every error contains the empty text"),
+                "write a part of kubeadm's error",
+            );
+        }
+    }
 }
 
 #[async_trait(?Send)]
 impl Expectation for Joins {
-    fn check(&self, at: &mut Check<'_, '_>) {
-        if !matches!(at.step, StepKind::Join(_) | StepKind::Scale) {
-            at.wrong_with(
+    fn check(&self, context: &mut Check<'_, '_>) {
+        if !matches!(context.step, StepKind::Join(_) | StepKind::Scale) {
+            context.report_with_help(
                 "`joins` is about the joins of its own task",
                 "move it to a task with join or scale",
             );
         }
-        let these = match self {
-            Self::Ok => return,
-            Self::Oracle => return oracle::check(at),
-            Self::These(these) => these,
-        };
-        if these.is_empty() {
-            at.wrong_with(
-                "`joins` names no node",
-                "write `joins: ok` if all succeed, or `cp3: {fails: TEXT}`",
-            );
-        }
-        for (pick, end) in these {
-            if at.one_node(pick) && matches!(pick, Pick::First | Pick::ControlPlane(1)) {
-                at.wrong("the first control plane is created by `init` and does not join");
-            }
-            if end.fails.is_empty() {
-                at.wrong_with(
-                    format!("{pick}: every error contains the empty text"),
-                    "write a part of kubeadm's error",
-                );
-            }
+
+        match self {
+            Self::Ok => {}
+            Self::Oracle => oracle::check(context),
+            Self::Failing(failures) => check_failures(failures, context),
         }
     }
 
     fn describe(&self) -> String {
         match self {
             Self::Ok => "all succeed".into(),
-            Self::Oracle => "as the oracle predicts".into(),
-            Self::These(these) => {
-                let left = |end: &JoinEnd| {
-                    end.residue
-                        .map(|r| format!(" and leaves {}", r.as_str()))
-                        .unwrap_or_default()
-                };
-                let each = these
+            Self::Oracle => oracle::DESCRIPTION.into(),
+            Self::Failing(failures) => {
+                let descriptions: Vec<String> = failures
                     .iter()
-                    .map(|(node, end)| format!("{node} fails with {:?}{}", end.fails, left(end)));
-                format!(
-                    "{}, all others succeed",
-                    each.collect::<Vec<_>>().join(", ")
-                )
+                    .map(|(node, failure)| failure.describe(node))
+                    .collect();
+                format!("{}, all others succeed", descriptions.join(", "))
             }
         }
     }
 
     async fn prepare(&self, step: StepKind<'_>, world: &World) -> Option<Evidence> {
-        if *self == Self::Oracle {
-            oracle::prepare(step, world).await
-        } else {
-            None
+        match (self, step) {
+            (Self::Oracle, StepKind::Join(join)) => Some(oracle::prepare(join, world).await),
+            _ => None,
         }
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
-        let expects_residue = match self {
-            Self::Ok => false,
-            Self::Oracle => true,
-            Self::These(these) => these.iter().any(|(_, end)| end.residue.is_some()),
-        };
-        if !expects_residue || !ask.seen(|seen| failed(seen).next().is_some()) {
+    async fn gather(&self, context: &Ask<'_>) {
+        if !self.expects_residue() || !context.seen(has_failed_join) {
             return;
         }
-        // an added member may still start and get its name after kubeadm has ended
-        let sample = async || {
-            ask.publish(Evidence::Members {
-                members: ask.members().await,
-            });
-            ask.seen(|seen| self.verdict(seen).verdict)
-        };
-        ask.until(SETTLE, sample, |verdict| *verdict == Verdict::Pass)
+
+        // An added member may still start and get its name after kubeadm has ended.
+        context
+            .sample_until(
+                SETTLE_TIMEOUT,
+                async || {
+                    context.publish_members().await;
+                    context.seen(|current| self.judgement(current).verdict)
+                },
+                |verdict| *verdict == Verdict::Pass,
+            )
             .await;
     }
 
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        vec![self.verdict(seen)]
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        vec![self.judgement(context)]
     }
 
     fn failures(
         &self,
         part: FailedPart,
-        seen: &Seen<'_>,
+        context: &Seen<'_>,
         judgements: &[Judgement],
     ) -> Vec<Failure> {
         if *self == Self::Oracle {
             return Failure::of_verdicts(part, judgements);
         }
-        let failed = self
-            .judge_nodes(seen)
-            .into_iter()
-            .filter(|node| node.verdict == Verdict::Fail);
-        failed
-            .map(|NodeVerdict { node, saw, .. }| Failure {
-                part,
-                node: Some(node),
-                text: format!("joins: {saw}"),
-            })
-            .collect()
+
+        let mut failures = Vec::new();
+        for NodeConclusion { node, conclusion } in self.judge_nodes(context) {
+            if conclusion.verdict == Verdict::Fail {
+                failures.push(Failure {
+                    part,
+                    node: Some(node),
+                    text: format!("joins: {}", conclusion.actual),
+                });
+            }
+        }
+        failures
     }
 }
 
-fn one(fails: Option<&str>, ends: &[&KubeadmRun]) -> (Verdict, String) {
-    let failed = ends.iter().find(|end| !end.passed());
-    let said = failed
-        .and_then(|end| end.failure())
-        .map_or_else(|| "joined".to_owned(), Cow::into_owned);
-    let verdict = match (failed, fails) {
-        (None, None) => Verdict::Pass,
-        (
-            Some(KubeadmRun {
-                code: None,
-                error: None,
-                ..
-            }),
-            _,
-        ) => Verdict::Inconclusive,
-        (Some(_), Some(text)) if said.contains(text) => Verdict::Pass,
-        (Some(_), None | Some(_)) | (None, Some(_)) => Verdict::Fail,
-    };
-    (verdict, said)
+struct JoinsVisitor;
+
+impl<'de> Visitor<'de> for JoinsVisitor {
+    type Value = Joins;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ok, oracle, or a map from nodes to how they fail")
+    }
+
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<Joins, E> {
+        match text {
+            "ok" => Ok(Joins::Ok),
+            "oracle" => Ok(Joins::Oracle),
+            _ => Err(E::unknown_variant(text, &["ok", "oracle"])),
+        }
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Joins, A::Error> {
+        let mut failures = Vec::new();
+        while let Some(entry) = map.next_entry()? {
+            failures.push(entry);
+        }
+        Ok(Joins::Failing(failures))
+    }
 }
 
 impl<'de> Deserialize<'de> for Joins {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Either;
-        impl<'de> Visitor<'de> for Either {
-            type Value = Joins;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("ok, oracle, or a map from nodes to how they fail")
-            }
-            fn visit_str<E: de::Error>(self, text: &str) -> Result<Joins, E> {
-                match text {
-                    "ok" => Ok(Joins::Ok),
-                    "oracle" => Ok(Joins::Oracle),
-                    _ => Err(E::unknown_variant(text, &["ok", "oracle"])),
-                }
-            }
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Joins, A::Error> {
-                let mut these = Vec::new();
-                while let Some(entry) = map.next_entry()? {
-                    these.push(entry);
-                }
-                Ok(Joins::These(these))
-            }
-        }
-        from.deserialize_any(Either)
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(JoinsVisitor)
     }
 }
 
@@ -335,13 +362,14 @@ impl JsonSchema for Joins {
     fn schema_name() -> Cow<'static, str> {
         "Joins".into()
     }
+
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let end = generator.subschema_for::<JoinEnd>();
+        let failure = generator.subschema_for::<ExpectedFailure>();
         json_schema!({
-            "description": DOC,
+            "description": SCHEMA_DESCRIPTION,
             "anyOf": [
                 {"type": "string", "enum": ["ok", "oracle"]},
-                {"type": "object", "minProperties": 1, "additionalProperties": end},
+                {"type": "object", "minProperties": 1, "additionalProperties": failure},
             ],
         })
     }
@@ -350,159 +378,160 @@ impl JsonSchema for Joins {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Entry, Event, Member, MemberId};
-    use crate::expect::registry::test;
+    use crate::event::{Event, Member, MemberId};
+    use crate::expect::fixture::{
+        apply_event, assert_judgement, at_second, between_seconds, judge_first,
+    };
     use crate::state::ClusterState;
-    use crate::sys::clock::Stamp;
 
-    fn at(s: u64) -> Stamp {
-        Stamp {
-            mono: s * 1_000_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    fn end(command: &str, s: u64, code: Option<i32>, error: Option<&str>) -> KubeadmRun {
-        KubeadmRun {
-            ended: Some(at(s)),
-            code,
-            error: error.map(str::to_owned),
-            ..KubeadmRun::new(command, at(s))
-        }
-    }
-
-    /// Control planes, their exit codes and errors.
-    fn judged(wanted: &Joins, ends: &[(u8, Option<i32>, Option<&str>)]) -> Judgement {
-        let mut record = ClusterState::default();
-        let name = |n| format!("joinder-control-plane-{n}");
-        // an `init` and an earlier join: neither counts
-        record.nodes.entry(name(1)).or_default().kubeadm = vec![
-            end("join", 1, Some(1), None),
-            end("init", 12, Some(1), None),
-        ];
-        for (n, code, error) in ends {
-            record
-                .nodes
-                .entry(name(*n))
-                .or_default()
-                .kubeadm
-                .push(end("join", 15, *code, *error));
-        }
-        test::judge(wanted, &record, (at(10), at(20))).remove(0)
-    }
-
-    const FULL: &str =
+    const SLOT_TAKEN: &str =
         "error execution phase etcd-join: etcdserver: too many learner members in cluster";
 
+    fn finished_run(
+        command: &str,
+        second: u64,
+        code: Option<i32>,
+        error: Option<&str>,
+    ) -> KubeadmRun {
+        KubeadmRun {
+            ended: Some(at_second(second)),
+            code,
+            error: error.map(str::to_owned),
+            ..KubeadmRun::new(command, at_second(second))
+        }
+    }
+
+    fn joined() -> KubeadmRun {
+        finished_run("join", 15, Some(0), None)
+    }
+
+    fn failed_with(error: &str) -> KubeadmRun {
+        finished_run("join", 15, Some(1), Some(error))
+    }
+
+    fn add_run(state: &mut ClusterState, control_plane: u8, run: KubeadmRun) {
+        let name = format!("joinder-control-plane-{control_plane}");
+        state.nodes.entry(name).or_default().kubeadm.push(run);
+    }
+
+    /// Judges joins, each with the number of its control plane.
+    fn judge(expected: &Joins, joins: &[(u8, KubeadmRun)]) -> Judgement {
+        let mut state = ClusterState::default();
+        // Neither an earlier join nor an `init` counts.
+        add_run(&mut state, 1, finished_run("join", 1, Some(1), None));
+        add_run(&mut state, 1, finished_run("init", 12, Some(1), None));
+
+        for (control_plane, run) in joins {
+            add_run(&mut state, *control_plane, run.clone());
+        }
+        judge_first(expected, &state, between_seconds(10, 20), &[])
+    }
+
+    fn third_fails(error: &str, residue: Option<Residue>) -> Joins {
+        Joins::Failing(vec![(
+            Pick::ControlPlane(3),
+            ExpectedFailure {
+                fails: error.into(),
+                residue,
+            },
+        )])
+    }
+
     #[test]
-    fn all_succeed_or_one_does_not() {
-        let ok = Joins::Ok;
+    fn ok_fails_if_any_join_fails() {
         assert_eq!(
-            judged(&ok, &[(2, Some(0), None), (3, Some(0), None)]).verdict,
+            judge(&Joins::Ok, &[(2, joined()), (3, joined())]).verdict,
             Verdict::Pass
         );
-        let failed = judged(&ok, &[(2, Some(0), None), (3, Some(1), Some(FULL))]);
-        assert_eq!(failed.verdict, Verdict::Fail);
-        assert_eq!(
-            failed.saw,
-            format!("joinder-control-plane-2: joined; joinder-control-plane-3: {FULL}")
+        assert_judgement(
+            &judge(&Joins::Ok, &[(2, joined()), (3, failed_with(SLOT_TAKEN))]),
+            Verdict::Fail,
+            &format!("joinder-control-plane-2: joined; joinder-control-plane-3: {SLOT_TAKEN}"),
         );
     }
 
     #[test]
-    fn the_one_that_is_named_must_fail_in_just_that_way() {
-        let third = |text: &str| {
-            Joins::These(vec![(
-                Pick::ControlPlane(3),
-                JoinEnd {
-                    fails: text.into(),
-                    residue: None,
-                },
-            )])
-        };
-        let ends: &[_] = &[(2, Some(0), None), (3, Some(1), Some(FULL))];
+    fn only_the_named_node_may_fail_and_only_with_the_expected_error() {
+        let expected = third_fails("too many learner", None);
+
+        let joins = [(2, joined()), (3, failed_with(SLOT_TAKEN))];
+        assert_eq!(judge(&expected, &joins).verdict, Verdict::Pass);
         assert_eq!(
-            judged(&third("too many learner"), ends).verdict,
-            Verdict::Pass
-        );
-        assert_eq!(
-            judged(&third("unhealthy cluster"), ends).verdict,
+            judge(&third_fails("unhealthy cluster", None), &joins).verdict,
             Verdict::Fail
         );
+
         assert_eq!(
-            judged(&third("too many learner"), &[(3, Some(0), None)]).verdict,
+            judge(&expected, &[(3, joined())]).verdict,
             Verdict::Fail,
             "it joined"
         );
         assert_eq!(
-            judged(&third("x"), &[(2, Some(0), None)]).verdict,
+            judge(&third_fails("x", None), &[(2, joined())]).verdict,
             Verdict::Inconclusive,
-            "nobody saw it"
+            "its join was not observed"
         );
-        let both: &[_] = &[(2, Some(1), Some("x")), (3, Some(1), Some(FULL))];
+
+        let both_failed = [(2, failed_with("x")), (3, failed_with(SLOT_TAKEN))];
         assert_eq!(
-            judged(&third("too many learner"), both).verdict,
+            judge(&expected, &both_failed).verdict,
             Verdict::Fail,
             "another one failed too"
         );
     }
 
     #[test]
-    fn what_is_left_must_be_just_that_and_must_be_seen() {
-        let mut record = ClusterState::default();
-        let up = Event::NodeUp {
+    fn the_member_list_must_show_the_expected_residue() {
+        let mut state = ClusterState::default();
+        let node_up = Event::NodeUp {
             node: "joinder-control-plane-3".into(),
             address: [10, 0, 0, 3].into(),
             role: None,
         };
-        record.apply(&Entry {
-            seq: 1,
-            at: at(1),
-            event: up,
-        });
-        record
-            .nodes
-            .entry("joinder-control-plane-3".into())
-            .or_default()
-            .kubeadm
-            .push(end("join", 15, Some(1), Some(FULL)));
-        let wanted = JoinEnd {
-            fails: "too many".into(),
-            residue: Some(Residue::UnnamedLearner),
-        };
-        let wanted = Joins::These(vec![(Pick::ControlPlane(3), wanted)]);
+        apply_event(&mut state, 1, at_second(1), node_up);
+        add_run(&mut state, 3, failed_with(SLOT_TAKEN));
+
+        let expected = third_fails("too many", Some(Residue::UnnamedLearner));
         let learner = Member {
             id: MemberId(3),
             peer_urls: vec!["https://10.0.0.3:2380".into()],
             learner: true,
             ..Member::default()
         };
-        for (seen, verdict) in [
-            (Some(Ok(vec![learner])), Verdict::Pass),
-            (Some(Ok(vec![])), Verdict::Fail),
+
+        for (evidence, verdict) in [
             (
-                Some(Err("no voter answers".to_owned())),
+                vec![Evidence::Members {
+                    members: Ok(vec![learner]),
+                }],
+                Verdict::Pass,
+            ),
+            (
+                vec![Evidence::Members {
+                    members: Ok(vec![]),
+                }],
+                Verdict::Fail,
+            ),
+            (
+                vec![Evidence::Members {
+                    members: Err("no voter answers".to_owned()),
+                }],
                 Verdict::Inconclusive,
             ),
-            (None, Verdict::Inconclusive),
+            (vec![], Verdict::Inconclusive),
         ] {
-            let evidence: Vec<Evidence> = seen
-                .clone()
-                .map(|members| Evidence::Members { members })
-                .into_iter()
-                .collect();
-            let judgement =
-                test::judge_with(&wanted, &record, (at(10), at(20)), &evidence).remove(0);
-            assert_eq!(judgement.verdict, verdict, "{seen:?}");
+            let judgement = judge_first(&expected, &state, between_seconds(10, 20), &evidence);
+            assert_eq!(judgement.verdict, verdict, "{evidence:?}");
         }
     }
 
     #[test]
-    fn a_lost_agent_and_no_join_at_all_decide_nothing() {
+    fn a_lost_agent_and_no_join_at_all_are_inconclusive() {
+        let without_result = finished_run("join", 15, None, None);
         assert_eq!(
-            judged(&Joins::Ok, &[(2, None, None)]).verdict,
+            judge(&Joins::Ok, &[(2, without_result)]).verdict,
             Verdict::Inconclusive
         );
-        assert_eq!(judged(&Joins::Ok, &[]).verdict, Verdict::Inconclusive);
+        assert_eq!(judge(&Joins::Ok, &[]).verdict, Verdict::Inconclusive);
     }
 }

@@ -1,4 +1,4 @@
-//! The input of expectations.
+//! What expectations are judged by.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +7,16 @@ use serde::Deserialize;
 
 use crate::cluster::Topology;
 use crate::event::Evidence;
-use crate::state::ClusterState;
+use crate::state::{ClusterState, Noise};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 use crate::workflow::{Pick, When};
 
 /// The time that an expectation covers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-pub enum Over {
+#[schemars(rename = "Over")]
+pub enum TimeScope {
     /// This task: its step, and the time that its expectations wait.
     #[default]
     Step,
@@ -22,9 +24,9 @@ pub enum Over {
     Run,
 }
 
-impl Over {
-    /// Text to append to a description.
-    pub(super) fn words(self) -> &'static str {
+impl TimeScope {
+    /// What to append to the description of an expectation.
+    pub(super) fn description_suffix(self) -> &'static str {
         match self {
             Self::Step => "",
             Self::Run => " since the start of the run",
@@ -34,38 +36,38 @@ impl Over {
 
 /// The time of a step, including the time that its expectations waited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: TaskWindow
 pub struct Window {
     /// When the step started.
+    // RENAME: start
     pub from: Stamp,
     /// When the last expectation stopped waiting.
+    // RENAME: end
     pub to: Stamp,
 }
 
 impl Window {
-    /// The start and end of the covered time. For `run`, everything recorded counts.
-    pub(super) fn over(self, over: Over) -> (Stamp, Stamp) {
-        match over {
-            Over::Step => (self.from, self.to),
-            Over::Run => (
-                Stamp {
-                    mono: 0,
-                    ..self.from
-                },
-                self.to,
-            ),
-        }
+    pub(super) fn contains(self, time: Stamp) -> bool {
+        self.range(TimeScope::Step).contains(time)
     }
 
-    /// Is the moment within the step?
-    pub(super) fn holds(self, at: Stamp) -> bool {
-        self.from <= at && at <= self.to
+    /// The time that an expectation with this scope covers. For `run`, everything recorded counts.
+    pub(super) fn range(self, scope: TimeScope) -> TimeRange {
+        let start = match scope {
+            TimeScope::Step => self.from,
+            TimeScope::Run => Stamp {
+                mono: 0,
+                ..self.from
+            },
+        };
+        TimeRange::new(start, self.to)
     }
 }
 
 /// Everything that a task's expectations are based on: what events have shown, live or recorded.
 #[derive(Clone, Copy)]
+// RENAME: JudgeContext
 pub struct Seen<'a> {
-    /// The state of the cluster.
     pub state: &'a ClusterState,
     /// The cluster as planned.
     pub topology: &'a Topology,
@@ -73,63 +75,75 @@ pub struct Seen<'a> {
     pub versions: (Option<&'a str>, Option<&'a str>),
     /// The time that belongs to the task.
     pub window: Window,
-    /// When its step ended.
+    // RENAME: step_ended
     pub ended: Stamp,
     /// Evidence that was gathered for the task.
     pub evidence: &'a [Evidence],
 }
 
 impl<'a> Seen<'a> {
-    /// Why an expectation with this condition is skipped for the running versions.
-    pub fn unmet(&self, when: Option<&When>) -> Option<String> {
-        when?.unmet(self.versions.0, self.versions.1)
+    /// Why an expectation with this condition is skipped for the running versions; `None` if it is judged.
+    // RENAME: reason_to_skip
+    pub fn unmet(&self, condition: Option<&When>) -> Option<String> {
+        let (kubernetes, etcd) = self.versions;
+        condition.and_then(|condition| condition.unmet(kubernetes, etcd))
     }
 
-    /// The same for one expectation: older versions of joinder recorded a separate end of the window for some of them.
-    pub(super) fn by(self, key: &str) -> Self {
-        let end = |evidence: &'a Evidence| match evidence {
+    /// The context for one expectation. In records of older versions of joinder, some have a window that ends at another time.
+    pub(super) fn for_expectation(mut self, key: &str) -> Self {
+        let separate_end = self.last_evidence(|evidence| match evidence {
             Evidence::Window {
                 only: Some(only),
                 to,
             } if only == key => Some(*to),
             _ => None,
-        };
-        let to = self.last(end).unwrap_or(self.window.to);
-        Self {
-            window: Window { to, ..self.window },
-            ..self
+        });
+
+        if let Some(end) = separate_end {
+            self.window.to = end;
         }
+        self
     }
 
     /// The nodes on which joinder has started kubeadm during the task.
     pub(super) fn kubeadm_nodes(&self) -> BTreeSet<String> {
-        let nodes = self
-            .state
-            .nodes
-            .iter()
-            .filter(|(_, node)| node.kubeadm.iter().any(|run| self.window.holds(run.began)));
-        nodes.map(|(name, _)| name.clone()).collect()
+        let mut nodes = BTreeSet::new();
+        for (name, node) in &self.state.nodes {
+            if node
+                .kubeadm
+                .iter()
+                .any(|run| self.window.contains(run.began))
+            {
+                nodes.insert(name.clone());
+            }
+        }
+        nodes
     }
 
-    /// The last evidence of a kind.
-    pub(super) fn last<T>(&self, kind: impl Fn(&'a Evidence) -> Option<T>) -> Option<T> {
-        self.evidence.iter().rev().find_map(kind)
+    /// Why times that were measured during the task are unreliable, if they are.
+    pub(super) fn noise(&self) -> Option<Noise> {
+        self.state.measures.noise(self.window.from, self.window.to)
     }
 
-    /// The name of a node.
-    pub(super) fn node(&self, pick: &Pick) -> String {
+    /// What `extract` takes from the last evidence that it accepts.
+    pub(super) fn last_evidence<T>(
+        &self,
+        extract: impl Fn(&'a Evidence) -> Option<T>,
+    ) -> Option<T> {
+        self.evidence.iter().rev().find_map(extract)
+    }
+
+    pub(super) fn node_name(&self, pick: &Pick) -> String {
         let cluster = &self.topology.name;
         match pick {
-            Pick::ControlPlane(n) => format!("{cluster}-control-plane-{n}"),
-            Pick::Worker(n) => format!("{cluster}-worker-{n}"),
-            Pick::Etcd(n) => format!("{cluster}-etcd-{n}"),
-            Pick::First => self
-                .topology
-                .nodes
-                .first()
-                .map(|node| node.name.clone())
-                .unwrap_or_default(),
-            // a plan only accepts these and names here
+            Pick::ControlPlane(number) => format!("{cluster}-control-plane-{number}"),
+            Pick::Worker(number) => format!("{cluster}-worker-{number}"),
+            Pick::Etcd(number) => format!("{cluster}-etcd-{number}"),
+            Pick::First => {
+                let first = self.topology.nodes.first();
+                first.map(|node| node.name.clone()).unwrap_or_default()
+            }
+            // Apart from those above, a plan only accepts names here.
             _ => pick.to_string(),
         }
     }

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::join_results::all_are;
-use super::{FailedPart, Failure, Residues};
+use super::{Conclusion, FailedPart, Failure, Residues};
 use crate::event::{Judgement, Verdict};
 use crate::workflow::{Demand, Residue};
 
 /// Stands before the issue in the name of a verdict on `knownBad`.
+// RENAME: KNOWN_BAD_PREFIX
 pub(crate) const KNOWN_BAD: &str = "known bad: ";
 
-/// The name of the verdict that an own build has a known bug, and that something else has failed in the same task.
+/// The name of the verdict that a custom build has a known bug, and that something else has failed in the same task.
 pub(crate) const BESIDES_KNOWN_BUG: &str = "besides the known bug";
 
 /// A known failure. With these versions, failing in exactly this way is `known`. Any other failure counts, and so does a pass, unless
@@ -30,20 +30,21 @@ pub struct KnownBad {
     /// The issue, as in `kubernetes/kubeadm#3317`.
     pub issue: String,
     /// How it fails.
-    pub fails: Failing,
+    pub fails: FailurePattern,
     /// Treat a pass as a failure. Default: true.
-    #[serde(default = "yes")]
+    #[serde(default = "default_strict")]
     pub strict: bool,
 }
 
-fn yes() -> bool {
+fn default_strict() -> bool {
     true
 }
 
 /// How a known failure looks. It excuses only what it names: each failed join and each failed expectation has to fit an entry.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Failing {
+#[schemars(rename = "Failing")]
+pub struct FailurePattern {
     /// The name of the task.
     pub step: String,
     /// Text that the step's error, or the verdict of a failed expectation, contains. Default: any error of the step; if the step has passed,
@@ -59,9 +60,7 @@ pub struct Failing {
 /// The programs that a task ran with.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Builds {
-    /// kubeadm.
     pub kubeadm: Build,
-    /// etcd.
     pub etcd: Build,
 }
 
@@ -74,6 +73,7 @@ pub enum Build {
     /// A release with this version.
     Release(String),
     /// The user's own. Its version does not say which bugs it has.
+    // RENAME: Custom
     Own,
 }
 
@@ -91,13 +91,12 @@ pub enum Affected {
 /// A task that has failed.
 #[derive(Clone, Copy, Debug)]
 pub struct FailedTask<'a> {
-    /// Its name.
     pub name: &'a str,
     /// All that went wrong in it.
     pub failures: &'a [Failure],
     /// What its failed joins have left in etcd.
     pub residues: &'a Residues,
-    /// How many expectations it has.
+    // RENAME: expectation_count
     pub expectations: usize,
 }
 
@@ -110,59 +109,49 @@ pub struct Explanation {
     pub judgements: Vec<Judgement>,
 }
 
-impl KnownBad {
-    /// What the entry says about these builds. `kubeadm` and `etcd` must both match, if given.
-    pub fn affects(&self, builds: &Builds) -> Affected {
-        affected(&self.kubeadm, &builds.kubeadm).max(affected(&self.etcd, &builds.etcd))
+/// Whether a failure is the one that an entry describes, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    Yes,
+    /// That depends on a residue that could not be read.
+    Unknown,
+    No,
+}
+
+impl Fit {
+    fn from_bool(fits: bool) -> Self {
+        if fits { Self::Yes } else { Self::No }
     }
 
-    /// The verdict on an entry whose task has passed, in a case without failures; `None` if the entry is about other versions.
-    pub fn judge_pass(&self, builds: &Builds, is_conclusive: bool) -> Option<Judgement> {
-        let affected = self.affects(builds);
-        let (verdict, saw) = match affected {
-            Affected::No => return None,
-            _ if !is_conclusive => (
-                Verdict::Inconclusive,
-                "the task is inconclusive, so it does not show whether the bug is there",
-            ),
-            Affected::Perhaps if self.strict => (
-                Verdict::Pass,
-                "no sign of the bug: this build does not have it",
-            ),
-            Affected::Perhaps => (
-                Verdict::Pass,
-                "no sign of the bug: this build does not have it, or it did not show this time",
-            ),
-            Affected::Yes if self.strict => (
-                Verdict::Fail,
-                "it passed, so this version does not have it; remove the entry, or these versions from it",
-            ),
-            Affected::Yes => (Verdict::Pass, "it passed, which `strict: false` allows"),
-        };
-        Some(self.judgement(affected, verdict, saw.to_owned()))
-    }
-
-    /// Is this the failure that the entry describes? `Inconclusive` if that depends on a residue that could not be read.
-    fn describes(&self, failure: &Failure, task: &FailedTask<'_>) -> Verdict {
-        if task.name != self.fails.step || !self.fits_error(failure, task) {
-            return Verdict::Fail;
+    fn verdict(self) -> Verdict {
+        match self {
+            Self::Yes => Verdict::Known,
+            Self::Unknown => Verdict::Inconclusive,
+            Self::No => Verdict::Fail,
         }
-        match self.fits_residue(failure, task.residues) {
-            Some(true) => Verdict::Known,
-            Some(false) => Verdict::Fail,
-            None => Verdict::Inconclusive,
+    }
+}
+
+impl FailurePattern {
+    fn fit(&self, failure: &Failure, task: &FailedTask<'_>) -> Fit {
+        if task.name != self.step || !self.fits_error(failure, task) {
+            return Fit::No;
+        }
+
+        match (self.residue, &failure.node) {
+            (None, _) => Fit::Yes,
+            (Some(expected), Some(node)) => fit_residue_of_node(task.residues, node, expected),
+            (Some(expected), None) => fit_all_residues(task.residues, expected),
         }
     }
 
     fn fits_error(&self, failure: &Failure, task: &FailedTask<'_>) -> bool {
-        if let Some(error) = self
-            .fails
-            .error
-            .as_ref()
-            .filter(|error| !error.trim().is_empty())
+        if let Some(error) = &self.error
+            && !error.trim().is_empty()
         {
             return failure.text.contains(error.as_str());
         }
+
         let step_has_passed = task
             .failures
             .iter()
@@ -174,191 +163,226 @@ impl KnownBad {
         }
     }
 
-    /// `None` if the residue is unknown.
-    fn fits_residue(&self, failure: &Failure, residues: &Residues) -> Option<bool> {
-        let Some(expected) = self.fails.residue else {
-            return Some(true);
-        };
-        let Some(node) = &failure.node else {
-            return all_are(residues, expected);
-        };
-        match residues.get(node) {
-            Some(Ok(residue)) => Some(*residue == expected),
-            Some(Err(_)) => None,
-            None => Some(false),
-        }
+    /// Whether the task shows the bug: the best fit of any of its failures.
+    fn fit_task(&self, task: &FailedTask<'_>) -> Fit {
+        let fits = task.failures.iter().map(|failure| self.fit(failure, task));
+        fits.min().unwrap_or(Fit::No)
     }
 
-    /// Whether the task shows the bug: the best that [`Self::describes`] says of any of its failures.
-    fn shows_in(&self, task: &FailedTask<'_>) -> Verdict {
-        task.failures
-            .iter()
-            .map(|failure| self.describes(failure, task))
-            .min()
-            .unwrap_or(Verdict::Fail)
-    }
-
-    /// Does the entry name this failure, as the bug itself or as its consequence?
-    fn excuses(&self, failure: &Failure, task: &FailedTask<'_>) -> Verdict {
+    /// Whether the pattern names this failure, as the bug itself or as its consequence.
+    fn fit_bug_or_consequence(&self, failure: &Failure, task: &FailedTask<'_>) -> Fit {
         match failure.part {
-            FailedPart::Expectation(key) if self.fails.also.iter().any(|also| also == key) => {
-                self.shows_in(task)
+            FailedPart::Expectation(key) if self.also.iter().any(|also| also == key) => {
+                self.fit_task(task)
             }
-            _ => self.describes(failure, task),
+            _ => self.fit(failure, task),
         }
     }
 
-    fn judgement(&self, affected: Affected, verdict: Verdict, saw: String) -> Judgement {
-        let Failing {
-            step,
-            error,
-            residue,
-            ..
-        } = &self.fails;
-        let fails = if affected == Affected::Perhaps {
-            "does not fail"
-        } else {
-            "fails"
+    /// What is expected. Of a custom build, that is not to have the bug.
+    fn describe(&self, affected: Affected) -> String {
+        let mut text = match affected {
+            Affected::Perhaps => format!("task {:?} does not fail", self.step),
+            Affected::Yes | Affected::No => format!("task {:?} fails", self.step),
         };
-        let error = error
-            .as_ref()
-            .map(|error| format!(" with {error:?}"))
-            .unwrap_or_default();
-        let residue = residue
-            .map(|residue| format!(", residue {}", residue.as_str()))
-            .unwrap_or_default();
-        let wanted = format!("task {step:?} {fails}{error}{residue}");
-        Judgement {
-            name: format!("{KNOWN_BAD}{}", self.issue),
-            verdict,
-            wanted,
-            saw,
-            evidence: Vec::new(),
+
+        if let Some(error) = &self.error {
+            text = format!("{text} with {error:?}");
+        }
+        if let Some(residue) = self.residue {
+            text = format!("{text}, residue {}", residue.as_str());
+        }
+        text
+    }
+}
+
+fn fit_residue_of_node(residues: &Residues, node: &str, expected: Residue) -> Fit {
+    match residues.get(node) {
+        Some(Ok(residue)) => Fit::from_bool(*residue == expected),
+        Some(Err(_)) => Fit::Unknown,
+        None => Fit::No,
+    }
+}
+
+/// Whether a join has failed, and all that have failed have left this residue.
+fn fit_all_residues(residues: &Residues, expected: Residue) -> Fit {
+    if residues.is_empty() {
+        return Fit::No;
+    }
+    if residues.values().any(Result::is_err) {
+        return Fit::Unknown;
+    }
+    Fit::from_bool(
+        residues
+            .values()
+            .flatten()
+            .all(|residue| *residue == expected),
+    )
+}
+
+impl KnownBad {
+    /// What the entry says about these builds. `kubeadm` and `etcd` must both match, if given.
+    pub fn affects(&self, builds: &Builds) -> Affected {
+        let kubeadm = builds.kubeadm.is_among(&self.kubeadm);
+        let etcd = builds.etcd.is_among(&self.etcd);
+        kubeadm.max(etcd)
+    }
+
+    /// The verdict on an entry whose task has passed, in a case without failures; `None` if the entry is about other versions.
+    pub fn judge_pass(&self, builds: &Builds, is_conclusive: bool) -> Option<Judgement> {
+        let affected = self.affects(builds);
+        let conclusion = match affected {
+            Affected::No => return None,
+            _ if !is_conclusive => Conclusion::inconclusive(
+                "the task is inconclusive, so it does not show whether the bug is there",
+            ),
+            Affected::Perhaps if self.strict => {
+                Conclusion::pass("no sign of the bug: this build does not have it")
+            }
+            Affected::Perhaps => Conclusion::pass(
+                "no sign of the bug: this build does not have it, or it did not show this time",
+            ),
+            Affected::Yes if self.strict => Conclusion::fail(
+                "it passed, so this version does not have it; remove the entry, or these versions from it",
+            ),
+            Affected::Yes => Conclusion::pass("it passed, which `strict: false` allows"),
+        };
+        Some(self.judgement(affected, conclusion))
+    }
+
+    fn judgement(&self, affected: Affected, conclusion: Conclusion) -> Judgement {
+        let name = format!("{KNOWN_BAD}{}", self.issue);
+        conclusion.into_judgement(name, self.fails.describe(affected))
+    }
+}
+
+impl Build {
+    /// Whether it is one of the affected versions, which are given by minor version. Without any, all builds are affected.
+    fn is_among(&self, affected_versions: &BTreeMap<String, Demand>) -> Affected {
+        if affected_versions.is_empty() {
+            return Affected::Yes;
+        }
+
+        match self {
+            Self::Own => Affected::Perhaps,
+            Self::Unknown => Affected::No,
+            Self::Release(version) => match affected_versions.get(&minor_version(version)) {
+                Some(constraint) if constraint.met_by(version) => Affected::Yes,
+                _ => Affected::No,
+            },
         }
     }
 }
 
-fn affected(versions: &BTreeMap<String, Demand>, build: &Build) -> Affected {
-    match build {
-        _ if versions.is_empty() => Affected::Yes,
-        Build::Own => Affected::Perhaps,
-        Build::Release(version) if contains(versions, version) => Affected::Yes,
-        Build::Release(_) | Build::Unknown => Affected::No,
-    }
-}
-
-fn contains(versions: &BTreeMap<String, Demand>, version: &str) -> bool {
-    let minor: Vec<&str> = version
-        .trim_start_matches('v')
-        .splitn(3, '.')
-        .take(2)
-        .collect();
-    versions
-        .get(&minor.join("."))
-        .is_some_and(|demand| demand.met_by(version))
+/// `1.34` for `v1.34.4`.
+fn minor_version(version: &str) -> String {
+    let numbers: Vec<&str> = version.trim_start_matches('v').split('.').take(2).collect();
+    numbers.join(".")
 }
 
 impl FailedTask<'_> {
-    /// Compares each failure with the entries. An entry excuses nothing in the user's own build: it only says that the bug is there.
+    /// Compares each failure with the entries. An entry excuses nothing in a custom build: it only says that the bug is there.
     pub fn explain(&self, entries: &[KnownBad], builds: &Builds) -> Explanation {
-        let expected: Vec<&KnownBad> = entries
+        let certain_bugs: Vec<&KnownBad> = entries
             .iter()
             .filter(|entry| entry.affects(builds) == Affected::Yes)
             .collect();
-        let excuse = |failure| {
-            expected
-                .iter()
-                .map(|entry| entry.excuses(failure, self))
-                .min()
-                .unwrap_or(Verdict::Fail)
-        };
-        let verdict = self
+
+        let worst_fit = self
             .failures
             .iter()
-            .map(excuse)
-            .max()
-            .unwrap_or(Verdict::Fail);
+            .map(|failure| self.best_fit(&certain_bugs, failure))
+            .max();
+        let verdict = worst_fit.unwrap_or(Fit::No).verdict();
         let unexcused: Vec<&Failure> = self
             .failures
             .iter()
-            .filter(|failure| excuse(failure) == Verdict::Fail)
+            .filter(|failure| self.best_fit(&certain_bugs, failure) == Fit::No)
             .collect();
 
         let mut judgements = Vec::new();
         for entry in entries {
             let affected = entry.affects(builds);
-            let (verdict, saw) = match (affected, entry.shows_in(self)) {
-                (Affected::Perhaps, Verdict::Known) => (
-                    Verdict::Fail,
-                    format!("this build has the bug: {}", self.describe(entry)),
-                ),
-                (Affected::Yes, Verdict::Known) if unexcused.is_empty() => (
-                    Verdict::Known,
-                    format!("this version has the bug: {}", self.describe(entry)),
-                ),
-                (Affected::Yes, Verdict::Known) => (Verdict::Fail, beyond_the_bug(&unexcused)),
-                (Affected::Yes, Verdict::Inconclusive) => {
-                    (Verdict::Inconclusive, self.describe(entry))
-                }
-                (Affected::Yes, _) if verdict == Verdict::Fail => {
-                    (Verdict::Fail, self.describe(entry) + self.help_for(entry))
-                }
-                _ => continue,
-            };
-            judgements.push(entry.judgement(affected, verdict, saw));
+            if let Some(conclusion) = self.judge_entry(entry, affected, verdict, &unexcused) {
+                judgements.push(entry.judgement(affected, conclusion));
+            }
         }
-        judgements.extend(self.judge_rest_of_own_build(entries, builds));
+        if let Some(judgement) = self.judge_rest_of_custom_build(entries, builds) {
+            judgements.push(judgement);
+        }
+
         Explanation {
             verdict,
             judgements,
         }
     }
 
-    /// The verdict on failures that the bugs of an own build do not explain; `None` if it shows no bug, or has no other failure.
-    fn judge_rest_of_own_build(&self, entries: &[KnownBad], builds: &Builds) -> Option<Judgement> {
-        let possible = entries
+    /// Whether any of these bugs explains the failure.
+    fn best_fit(&self, bugs: &[&KnownBad], failure: &Failure) -> Fit {
+        let fits = bugs
             .iter()
-            .filter(|entry| entry.affects(builds) == Affected::Perhaps);
-        let shown: Vec<&KnownBad> = possible
-            .filter(|entry| entry.shows_in(self) == Verdict::Known)
+            .map(|bug| bug.fails.fit_bug_or_consequence(failure, self));
+        fits.min().unwrap_or(Fit::No)
+    }
+
+    /// `None` if there is nothing to say about the entry: it is about other builds, or other entries explain the task.
+    fn judge_entry(
+        &self,
+        entry: &KnownBad,
+        affected: Affected,
+        task_verdict: Verdict,
+        unexcused: &[&Failure],
+    ) -> Option<Conclusion> {
+        let failures = self.describe_failures(entry);
+
+        let conclusion = match (affected, entry.fails.fit_task(self)) {
+            (Affected::Perhaps, Fit::Yes) => {
+                Conclusion::fail(format!("this build has the bug: {failures}"))
+            }
+            (Affected::Yes, Fit::Yes) if unexcused.is_empty() => Conclusion::new(
+                Verdict::Known,
+                format!("this version has the bug: {failures}"),
+            ),
+            (Affected::Yes, Fit::Yes) => Conclusion::fail(describe_unexcused(unexcused)),
+            (Affected::Yes, Fit::Unknown) => Conclusion::inconclusive(failures),
+            (Affected::Yes, Fit::No) if task_verdict == Verdict::Fail => {
+                Conclusion::fail(failures + self.help_for(entry))
+            }
+            _ => return None,
+        };
+        Some(conclusion)
+    }
+
+    /// The verdict on failures that the bugs of a custom build do not explain; `None` if it shows no bug, or has no other failure.
+    fn judge_rest_of_custom_build(
+        &self,
+        entries: &[KnownBad],
+        builds: &Builds,
+    ) -> Option<Judgement> {
+        let shown_bugs: Vec<&KnownBad> = entries
+            .iter()
+            .filter(|entry| entry.affects(builds) == Affected::Perhaps)
+            .filter(|entry| entry.fails.fit_task(self) == Fit::Yes)
             .collect();
-        let rest: Vec<&Failure> = self
+        let unexplained: Vec<&Failure> = self
             .failures
             .iter()
-            .filter(|failure| {
-                shown
-                    .iter()
-                    .all(|entry| entry.excuses(failure, self) != Verdict::Known)
-            })
+            .filter(|failure| self.best_fit(&shown_bugs, failure) != Fit::Yes)
             .collect();
-        if shown.is_empty() || rest.is_empty() {
+        if shown_bugs.is_empty() || unexplained.is_empty() {
             return None;
         }
 
-        let (name, wanted) = (
-            BESIDES_KNOWN_BUG.to_owned(),
-            "nothing else fails".to_owned(),
-        );
-        Some(Judgement {
-            name,
-            verdict: Verdict::Fail,
-            wanted,
-            saw: list(rest),
-            evidence: Vec::new(),
-        })
+        let conclusion = Conclusion::fail(join_texts(unexplained));
+        Some(conclusion.into_judgement(BESIDES_KNOWN_BUG, "nothing else fails".to_owned()))
     }
 
     /// What to add to an entry that is about this task, but does not say which of its expectations the bug breaks.
     fn help_for(&self, entry: &KnownBad) -> &'static str {
-        let only_expectations = self
-            .failures
-            .iter()
-            .all(|failure| matches!(failure.part, FailedPart::Expectation(_)));
-        if entry.fails.step == self.name
-            && entry.fails.error.is_none()
-            && only_expectations
-            && self.expectations > 1
-        {
+        let lacks_error = entry.fails.step == self.name && entry.fails.error.is_none();
+        let only_expectations_failed = self.failures.iter().all(is_of_expectation);
+
+        if lacks_error && only_expectations_failed && self.expectations > 1 {
             "; the task has several expectations: put the verdict on the bug into `fails.error`, and name its consequences in `fails.also`"
         } else {
             ""
@@ -366,45 +390,50 @@ impl FailedTask<'_> {
     }
 
     /// What went wrong, with the residues if the entry names one.
-    fn describe(&self, entry: &KnownBad) -> String {
-        let failed = format!("task {:?} failed: {}", self.name, list(self.failures));
-        if entry.fails.residue.is_none() {
-            return failed;
+    fn describe_failures(&self, entry: &KnownBad) -> String {
+        let failures = format!("task {:?} failed: {}", self.name, join_texts(self.failures));
+        match entry.fails.residue {
+            Some(_) => format!("{failures}; residue: {}", list_residues(self.residues)),
+            None => failures,
         }
-        if self.residues.is_empty() {
-            return format!("{failed}; residue: no join failed");
-        }
-
-        let residues = self.residues.iter().map(|(node, residue)| match residue {
-            Ok(residue) => format!("{node} {}", residue.as_str()),
-            Err(why) => format!("{node} unknown: {why}"),
-        });
-        format!(
-            "{failed}; residue: {}",
-            residues.collect::<Vec<_>>().join(", ")
-        )
     }
 }
 
-fn beyond_the_bug(unexcused: &[&Failure]) -> String {
-    let is_expectation = |failure: &&Failure| matches!(failure.part, FailedPart::Expectation(_));
-    let help = if unexcused.iter().all(is_expectation) {
+fn list_residues(residues: &Residues) -> String {
+    if residues.is_empty() {
+        return "no join failed".to_owned();
+    }
+
+    let texts: Vec<String> = residues
+        .iter()
+        .map(|(node, residue)| match residue {
+            Ok(residue) => format!("{node} {}", residue.as_str()),
+            Err(error) => format!("{node} unknown: {error}"),
+        })
+        .collect();
+    texts.join(", ")
+}
+
+fn is_of_expectation(failure: &Failure) -> bool {
+    matches!(failure.part, FailedPart::Expectation(_))
+}
+
+fn describe_unexcused(unexcused: &[&Failure]) -> String {
+    let failures = join_texts(unexcused.iter().copied());
+    let help = if unexcused.iter().copied().all(is_of_expectation) {
         "; if that follows from the bug, name the expectation in `fails.also`"
     } else {
         ""
     };
-    format!(
-        "this version has the bug, but something else has failed too: {}{help}",
-        list(unexcused.iter().copied())
-    )
+    format!("this version has the bug, but something else has failed too: {failures}{help}")
 }
 
-fn list<'a>(failures: impl IntoIterator<Item = &'a Failure>) -> String {
-    failures
+fn join_texts<'a>(failures: impl IntoIterator<Item = &'a Failure>) -> String {
+    let texts: Vec<&str> = failures
         .into_iter()
         .map(|failure| failure.text.as_str())
-        .collect::<Vec<_>>()
-        .join("; ")
+        .collect();
+    texts.join("; ")
 }
 
 #[cfg(test)]
@@ -427,14 +456,14 @@ mod tests {
         }
     }
 
-    fn own_build() -> Builds {
+    fn custom_build() -> Builds {
         Builds {
             kubeadm: Build::Own,
             etcd: Build::Unknown,
         }
     }
 
-    fn join(node: &str, text: &str) -> Failure {
+    fn failed_join(node: &str, text: &str) -> Failure {
         Failure {
             part: FailedPart::Step,
             node: Some(node.into()),
@@ -442,7 +471,7 @@ mod tests {
         }
     }
 
-    fn expectation(key: &'static str, text: &str) -> Failure {
+    fn failed_expectation(key: &'static str, text: &str) -> Failure {
         Failure {
             part: FailedPart::Expectation(key),
             node: None,
@@ -472,7 +501,7 @@ mod tests {
             assert_eq!(entry("").affects(&release(version)), affected, "{version}");
         }
         assert_eq!(entry("").affects(&Builds::default()), Affected::No);
-        assert_eq!(entry("").affects(&own_build()), Affected::Perhaps);
+        assert_eq!(entry("").affects(&custom_build()), Affected::Perhaps);
     }
 
     #[test]
@@ -485,75 +514,87 @@ mod tests {
         for (fails, failures, verdict) in [
             (
                 "error: can only promote",
-                vec![join("cp-2", BUG)],
+                vec![failed_join("cp-2", BUG)],
                 Verdict::Known,
             ),
             (
                 "error: can only promote",
-                vec![join("cp-2", "timed out")],
+                vec![failed_join("cp-2", "timed out")],
                 Verdict::Fail,
             ),
             (
                 "error: can only promote",
-                vec![join("cp-2", BUG), join("cp-3", BUG)],
+                vec![failed_join("cp-2", BUG), failed_join("cp-3", BUG)],
                 Verdict::Known,
             ),
             (
                 "error: can only promote",
-                vec![join("cp-2", BUG), join("cp-3", "timed out")],
+                vec![failed_join("cp-2", BUG), failed_join("cp-3", "timed out")],
                 Verdict::Fail,
             ),
             (
                 "error: can only promote",
-                vec![join("cp-2", BUG), expectation("lostWrites", "3 are gone")],
+                vec![
+                    failed_join("cp-2", BUG),
+                    failed_expectation("lostWrites", "3 are gone"),
+                ],
                 Verdict::Fail,
             ),
             (
                 "error: can only promote",
-                vec![join("cp-2", BUG), fault.clone()],
+                vec![failed_join("cp-2", BUG), fault.clone()],
                 Verdict::Fail,
             ),
             (
                 "error: voters",
-                vec![expectation("members", "voters 3")],
+                vec![failed_expectation("members", "voters 3")],
                 Verdict::Known,
             ),
             (
                 "error: voters",
                 vec![
-                    expectation("members", "voters 3"),
-                    expectation("resources", "30MiB"),
+                    failed_expectation("members", "voters 3"),
+                    failed_expectation("resources", "30MiB"),
                 ],
                 Verdict::Fail,
             ),
             (
                 "error: promote, also: [members]",
-                vec![join("cp-2", BUG), expectation("members", "voters 1")],
+                vec![
+                    failed_join("cp-2", BUG),
+                    failed_expectation("members", "voters 1"),
+                ],
                 Verdict::Known,
             ),
             (
                 "error: promote, also: [members]",
-                vec![expectation("members", "voters 1")],
+                vec![failed_expectation("members", "voters 1")],
                 Verdict::Fail,
             ),
             (
                 "",
-                vec![join("cp-2", BUG), join("cp-3", "timed out")],
+                vec![failed_join("cp-2", BUG), failed_join("cp-3", "timed out")],
                 Verdict::Known,
             ),
             (
                 "",
-                vec![join("cp-2", BUG), expectation("lostWrites", "3 are gone")],
+                vec![
+                    failed_join("cp-2", BUG),
+                    failed_expectation("lostWrites", "3 are gone"),
+                ],
                 Verdict::Fail,
             ),
             (
                 "",
-                vec![expectation("lostWrites", "3 are gone")],
+                vec![failed_expectation("lostWrites", "3 are gone")],
                 Verdict::Fail,
             ),
             (
                 "error: ' '",
-                vec![join("cp-2", BUG), expectation("lostWrites", "3 are gone")],
+                vec![
+                    failed_join("cp-2", BUG),
+                    failed_expectation("lostWrites", "3 are gone"),
+                ],
                 Verdict::Fail,
             ),
             ("", vec![fault], Verdict::Fail),
@@ -568,8 +609,8 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_without_an_error_names_the_only_expectation_of_its_own_task() {
-        let failures = [expectation("time", "it took 7s")];
+    fn an_entry_without_an_error_names_the_only_expectation_of_its_task() {
+        let failures = [failed_expectation("time", "it took 7s")];
         let task = FailedTask {
             name: "join",
             failures: &failures,
@@ -606,7 +647,7 @@ mod tests {
         ];
         let explanation = explain(
             &entries,
-            &[join("cp-2", BUG), join("cp-3", "timed out")],
+            &[failed_join("cp-2", BUG), failed_join("cp-3", "timed out")],
             &Residues::new(),
         );
         let verdicts: Vec<Verdict> = explanation
@@ -621,7 +662,7 @@ mod tests {
     }
 
     #[test]
-    fn another_residue_is_another_failure_and_an_unread_one_decides_nothing() {
+    fn another_residue_fails_and_an_unread_one_is_inconclusive() {
         for (residue, verdict) in [
             (Some(Ok(Residue::Voter)), Verdict::Known),
             (Some(Ok(Residue::UnnamedLearner)), Verdict::Fail),
@@ -637,27 +678,35 @@ mod tests {
                 .into_iter()
                 .collect();
             assert_eq!(
-                explain(&[entry("residue: voter")], &[join("cp-2", BUG)], &residues).verdict,
+                explain(
+                    &[entry("residue: voter")],
+                    &[failed_join("cp-2", BUG)],
+                    &residues
+                )
+                .verdict,
                 verdict,
                 "{residue:?}"
             );
         }
     }
 
+    fn verdict_on_pass(entry: &KnownBad, version: &str, is_conclusive: bool) -> Option<Verdict> {
+        let judgement = entry.judge_pass(&release(version), is_conclusive);
+        judgement.map(|judgement| judgement.verdict)
+    }
+
     #[test]
     fn passing_where_it_should_fail_is_a_failure_unless_the_entry_allows_it() {
-        let verdict = |entry: &KnownBad, version, is_conclusive| {
-            entry
-                .judge_pass(&release(version), is_conclusive)
-                .map(|j| j.verdict)
-        };
-        assert_eq!(verdict(&entry(""), "v1.34.4", true), Some(Verdict::Fail));
         assert_eq!(
-            verdict(&entry(""), "v1.34.4", false),
+            verdict_on_pass(&entry(""), "v1.34.4", true),
+            Some(Verdict::Fail)
+        );
+        assert_eq!(
+            verdict_on_pass(&entry(""), "v1.34.4", false),
             Some(Verdict::Inconclusive)
         );
         assert_eq!(
-            verdict(
+            verdict_on_pass(
                 &KnownBad {
                     strict: false,
                     ..entry("")
@@ -667,19 +716,19 @@ mod tests {
             ),
             Some(Verdict::Pass)
         );
-        assert_eq!(verdict(&entry(""), "v1.36.3", true), None);
+        assert_eq!(verdict_on_pass(&entry(""), "v1.36.3", true), None);
     }
 
     #[test]
-    fn an_own_build_has_the_bug_or_does_not_have_it() {
+    fn a_custom_build_is_judged_by_whether_it_shows_the_bug() {
         let entry = entry("error: can only promote");
-        let fixed = entry.judge_pass(&own_build(), true).expect("a verdict");
+        let fixed = entry.judge_pass(&custom_build(), true).expect("a verdict");
         assert!(
             fixed.verdict == Verdict::Pass && fixed.saw.ends_with("this build does not have it"),
             "{fixed:?}"
         );
 
-        let failures = [join("cp-2", BUG)];
+        let failures = [failed_join("cp-2", BUG)];
         let task = FailedTask {
             name: "join",
             failures: &failures,
@@ -687,7 +736,7 @@ mod tests {
             expectations: 0,
         };
         let entries = [entry];
-        let unfixed = task.explain(&entries, &own_build());
+        let unfixed = task.explain(&entries, &custom_build());
         assert!(
             unfixed.verdict == Verdict::Fail
                 && unfixed.judgements[0]
@@ -697,12 +746,12 @@ mod tests {
         );
         assert_eq!(unfixed.judgements.len(), 1);
 
-        let more = [join("cp-2", BUG), join("cp-3", "timed out")];
+        let more = [failed_join("cp-2", BUG), failed_join("cp-3", "timed out")];
         let rest = FailedTask {
             failures: &more,
             ..task
         }
-        .explain(&entries, &own_build())
+        .explain(&entries, &custom_build())
         .judgements
         .remove(1);
         assert_eq!(

@@ -6,9 +6,9 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Ask, Check, Expectation, Over, SETTLE, Seen};
+use super::{Ask, Check, Conclusion, Expectation, SETTLE_TIMEOUT, Seen, TimeScope};
 use crate::event::{Judgement, MemberId, Verdict};
-use crate::state::Life;
+use crate::state::{ClusterState, Life};
 use crate::sys::clock::Stamp;
 use crate::workflow::{Compare, When};
 
@@ -29,9 +29,16 @@ pub struct Leader {
     pub changes: Compare<usize>,
     /// The time that is covered.
     #[serde(default)]
-    pub over: Over,
+    pub over: TimeScope,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
+}
+
+/// A leader in one term.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Leadership {
+    term: u64,
+    leader: MemberId,
 }
 
 #[async_trait(?Send)]
@@ -40,235 +47,233 @@ impl Expectation for Leader {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        at.bounds("changes", Some(self.changes));
+    fn check(&self, context: &mut Check<'_, '_>) {
+        context.check_bounds("changes", Some(self.changes));
     }
 
     fn describe(&self) -> String {
-        format!("changes {}{}", self.changes, self.over.words())
+        format!("changes {}{}", self.changes, self.over.description_suffix())
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
-        // a restarted member takes a moment to report a leader
-        ask.until_seen(SETTLE, |seen| {
-            self.judge(seen)
-                .iter()
-                .all(|judgement| judgement.verdict != Verdict::Inconclusive)
-        })
-        .await;
+    async fn gather(&self, context: &Ask<'_>) {
+        // A restarted member takes a moment to report a leader.
+        context
+            .wait_until(SETTLE_TIMEOUT, |current| self.is_conclusive(current))
+            .await;
     }
 
-    /// Counts the pairs of term and leader that voters reported. With `over: step`, only members count that were voters before the step.
-    /// etcd's own counter is not used, because a restart resets it.
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let (record, window) = (seen.state, seen.window);
-        let (from, to) = window.over(self.over);
-        let vote = |id: &MemberId| {
-            record
-                .lives
-                .get(id)
-                .and_then(Life::vote)
-                .map(|sight| sight.at)
-        };
-        // right after `init`, the first sample may come when the step has begun
-        let start = record
-            .lives
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        vec![
+            self.conclude(context)
+                .into_judgement("leader", self.describe()),
+        ]
+    }
+}
+
+impl Leader {
+    /// Counts what voters have reported. etcd's counter of leader changes is not used, because a restart resets it.
+    fn conclude(&self, context: &Seen<'_>) -> Conclusion {
+        let leaderships = self.reported_leaderships(context);
+        if leaderships.is_empty() {
+            return Conclusion::inconclusive("no voter reported a leader");
+        }
+
+        let changes = leaderships.len() - 1;
+        // After a restart, a new term may begin before the member answers.
+        let is_leader_known = context.state.says_who_leads(context.window.to);
+        let verdict = Verdict::of(!self.changes.holds(changes), is_leader_known);
+
+        let descriptions: Vec<String> = leaderships
             .keys()
-            .filter_map(vote)
-            .min()
-            .map_or(window.from, |first| first.max(window.from));
-        let counts = |id: &MemberId, at: Stamp| match (vote(id), self.over) {
-            (None, _) => false,
-            (Some(vote), Over::Step) => vote <= start,
-            (Some(vote), Over::Run) => at >= vote,
-        };
-        // a voter's last report before the step is still valid at its start
-        let mut pairs: BTreeMap<(u64, MemberId), u64> = BTreeMap::new();
-        let mut before: BTreeMap<MemberId, ((u64, MemberId), u64)> = BTreeMap::new();
-        for led in record
-            .leaders
-            .iter()
-            .filter(|led| led.leader != MemberId(0) && led.at <= to && counts(&led.member, led.at))
-        {
-            let (pair, seq) = ((led.term, led.leader), led.seq);
-            if led.at < from {
-                before.insert(led.member, (pair, seq));
+            .map(|leadership| leadership.describe(context.state))
+            .collect();
+        let mut actual = format!("{changes}: {}", descriptions.join(", "));
+        if !is_leader_known {
+            actual.push_str("; currently no answering member knows a leader");
+        }
+
+        Conclusion::new(verdict, actual).with_evidence(leaderships.into_values().collect())
+    }
+
+    /// The leaderships in the covered time, each with an event that shows it. With `over: step`, only members count that were voters
+    /// before the step.
+    fn reported_leaderships(&self, context: &Seen<'_>) -> BTreeMap<Leadership, u64> {
+        let range = context.window.range(self.over);
+        let step_start = observed_start_of_step(context);
+
+        let mut leaderships = BTreeMap::new();
+        let mut last_report_before = BTreeMap::new();
+        for report in &context.state.leaders {
+            let must_vote_by = match self.over {
+                TimeScope::Step => step_start,
+                TimeScope::Run => report.at,
+            };
+            let names_leader = report.leader != MemberId(0);
+            if !names_leader
+                || report.at > range.end
+                || !became_voter_by(context.state, report.member, must_vote_by)
+            {
+                continue;
+            }
+
+            let leadership = Leadership {
+                term: report.term,
+                leader: report.leader,
+            };
+            if report.at < range.start {
+                last_report_before.insert(report.member, (leadership, report.seq));
             } else {
-                pairs.entry(pair).or_insert(seq);
+                leaderships.entry(leadership).or_insert(report.seq);
             }
         }
-        for (pair, seq) in before.into_values() {
-            pairs.entry(pair).or_insert(seq);
+
+        // A voter's last report before the step is still valid at its start.
+        for (leadership, seq) in last_report_before.into_values() {
+            leaderships.entry(leadership).or_insert(seq);
         }
-        let changes = pairs.len().saturating_sub(1);
-        // without a report the leader is unknown: after a restart, a new term may begin before the member answers
-        let silent = !record.says_who_leads(to);
-        let reported = !pairs.is_empty();
-        let verdict = Verdict::of(
-            reported && !self.changes.holds(changes),
-            reported && !silent,
-        );
-        let name = |id: &MemberId| {
-            record
-                .lives
-                .get(id)
-                .map(|life| life.name.clone())
-                .filter(|n| !n.is_empty())
-                .unwrap_or(id.to_string())
-        };
-        let each: Vec<String> = pairs
-            .keys()
-            .map(|(term, id)| format!("{} in term {term}", name(id)))
-            .collect();
-        let now = if silent {
-            "; currently no answering member knows a leader"
-        } else {
-            ""
-        };
-        let saw = if each.is_empty() {
-            "no voter reported a leader".to_owned()
-        } else {
-            format!("{changes}: {}{now}", each.join(", "))
-        };
-        vec![Judgement {
-            name: "leader".into(),
-            verdict,
-            wanted: self.describe(),
-            saw,
-            evidence: pairs.into_values().collect(),
-        }]
+        leaderships
     }
+}
+
+impl Leadership {
+    fn describe(self, state: &ClusterState) -> String {
+        let Self { term, leader } = self;
+        match state.lives.get(&leader) {
+            Some(member) if !member.name.is_empty() => format!("{} in term {term}", member.name),
+            _ => format!("{leader} in term {term}"),
+        }
+    }
+}
+
+/// The start of the step, or the first sample with a voter: right after `init`, that may come when the step has begun.
+fn observed_start_of_step(context: &Seen<'_>) -> Stamp {
+    let votes = context.state.lives.values().filter_map(Life::vote);
+    match votes.map(|vote| vote.at).min() {
+        Some(first_vote) => first_vote.max(context.window.from),
+        None => context.window.from,
+    }
+}
+
+fn became_voter_by(state: &ClusterState, member: MemberId, time: Stamp) -> bool {
+    let vote = state.lives.get(&member).and_then(Life::vote);
+    vote.is_some_and(|vote| vote.at <= time)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::event::{EtcdSample, Member, MemberStatus};
-    use crate::expect::registry::test;
-    use crate::state::ClusterState;
+    use crate::expect::fixture::{
+        assert_judgement, at_second, between_seconds, empty_sample, judge_first, voter,
+    };
 
-    fn at(s: u64) -> Stamp {
-        Stamp {
-            mono: s * 1_000_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    /// A record of what members report: second, member, term, leader.
-    fn record(said: &[(u64, u64, u64, u64)], second_votes_at: u64) -> ClusterState {
-        let mut record = ClusterState::default();
-        for (seq, (s, id, term, leader)) in said.iter().enumerate() {
-            let member = |id, name: &str, learner| Member {
+    /// A state in which members have reported leaders, as (second, member, term, leader). `cp-2` is a learner until `promoted_at`.
+    fn state_with(reports: &[(u64, u64, u64, u64)], promoted_at: u64) -> ClusterState {
+        let mut state = ClusterState::default();
+        for (seq, &(second, id, term, leader)) in (1..).zip(reports) {
+            let second_member = Member {
+                learner: second < promoted_at,
+                ..voter(2)
+            };
+            let status = MemberStatus {
                 id: MemberId(id),
-                name: name.into(),
-                learner,
-                ..Member::default()
-            };
-            let members = Some(vec![
-                member(1, "cp-1", false),
-                member(2, "cp-2", *s < second_votes_at),
-            ]);
-            let status = Some(MemberStatus {
-                id: MemberId(*id),
-                leader: MemberId(*leader),
-                term: *term,
+                leader: MemberId(leader),
+                term,
                 ..MemberStatus::default()
-            });
-            let sample = EtcdSample {
-                seen: at(*s),
-                members,
-                status,
-                error: None,
-                gap_ms: None,
-                looks: 1,
-                missed: 0,
             };
-            record.sample(seq as u64 + 1, &format!("cp-{id}"), &sample);
+            let sample = EtcdSample {
+                members: Some(vec![voter(1), second_member]),
+                status: Some(status),
+                ..empty_sample(at_second(second))
+            };
+            state.sample(seq, &format!("cp-{id}"), &sample);
         }
-        record
+        state
     }
 
-    fn judged(record: &ClusterState, changes: usize, over: Over) -> (Verdict, String) {
-        let wanted = Leader {
+    fn expect_changes(changes: usize, over: TimeScope) -> Leader {
+        Leader {
             changes: Compare::just(changes),
             over,
             when: None,
-        };
-        let judgement = test::judge(&wanted, record, (at(10), at(15))).remove(0);
-        (judgement.verdict, judgement.saw)
+        }
+    }
+
+    fn judge(state: &ClusterState, changes: usize, over: TimeScope) -> Judgement {
+        judge_first(
+            &expect_changes(changes, over),
+            state,
+            between_seconds(10, 15),
+            &[],
+        )
     }
 
     #[test]
-    fn silence_in_the_end_leaves_it_open_and_a_change_that_was_seen_stands() {
-        let wanted = Leader {
-            changes: Compare::just(0),
-            over: Over::Step,
-            when: None,
-        };
-        let silent = EtcdSample {
-            seen: at(8),
-            members: None,
-            status: None,
+    fn no_answer_at_the_end_is_inconclusive_unless_a_change_was_observed() {
+        let expected = expect_changes(0, TimeScope::Step);
+        let no_answer = EtcdSample {
             error: Some("refused".into()),
-            gap_ms: None,
-            looks: 1,
-            missed: 0,
+            ..empty_sample(at_second(8))
         };
-        for (said, want) in [
+
+        for (reports, verdict) in [
             (&[(1, 1, 2, 1)][..], Verdict::Inconclusive),
             (&[(1, 1, 2, 1), (6, 1, 3, 1)], Verdict::Fail),
         ] {
-            let mut record = record(said, 1);
-            record.sample(9, "cp-1", &silent);
-            let judged = test::judge(&wanted, &record, (at(5), at(9))).remove(0);
-            assert_eq!(judged.verdict, want, "{}", judged.saw);
+            let mut state = state_with(reports, 1);
+            state.sample(9, "cp-1", &no_answer);
+
+            let judgement = judge_first(&expected, &state, between_seconds(5, 9), &[]);
+            assert_eq!(judgement.verdict, verdict, "{}", judgement.saw);
         }
     }
 
     #[test]
     fn a_leader_that_stays_is_no_change_and_another_one_is() {
-        let stays = record(&[(1, 1, 2, 1), (5, 2, 2, 1), (12, 1, 2, 1)], 5);
-        assert_eq!(
-            judged(&stays, 0, Over::Step),
-            (Verdict::Pass, "0: cp-1 in term 2".into())
+        let stays = state_with(&[(1, 1, 2, 1), (5, 2, 2, 1), (12, 1, 2, 1)], 5);
+        assert_judgement(
+            &judge(&stays, 0, TimeScope::Step),
+            Verdict::Pass,
+            "0: cp-1 in term 2",
         );
-        let moves = record(
+        let moves = state_with(
             &[(1, 1, 2, 1), (5, 2, 2, 1), (12, 1, 3, 2), (13, 2, 3, 2)],
             5,
         );
-        assert_eq!(
-            judged(&moves, 0, Over::Step),
-            (Verdict::Fail, "1: cp-1 in term 2, cp-2 in term 3".into())
+        assert_judgement(
+            &judge(&moves, 0, TimeScope::Step),
+            Verdict::Fail,
+            "1: cp-1 in term 2, cp-2 in term 3",
         );
-        let again = record(&[(1, 1, 2, 1), (12, 1, 3, 1)], 5);
+        let again = state_with(&[(1, 1, 2, 1), (12, 1, 3, 1)], 5);
         assert_eq!(
-            judged(&again, 1, Over::Step).0,
+            judge(&again, 1, TimeScope::Step).verdict,
             Verdict::Pass,
             "the same one in another term"
         );
     }
 
     #[test]
-    fn who_joins_in_the_step_and_a_moment_without_a_leader_do_not_count() {
-        let joins = record(
+    fn reports_of_new_members_and_without_a_leader_do_not_count() {
+        let joins = state_with(
             &[(1, 1, 2, 1), (12, 2, 1, 9), (13, 1, 2, 0), (14, 1, 2, 1)],
             12,
         );
-        assert_eq!(judged(&joins, 0, Over::Step).0, Verdict::Pass);
-        let earlier = record(&[(1, 1, 2, 1), (3, 1, 3, 1)], 30);
+        assert_eq!(judge(&joins, 0, TimeScope::Step).verdict, Verdict::Pass);
+        let earlier = state_with(&[(1, 1, 2, 1), (3, 1, 3, 1)], 30);
         assert_eq!(
-            judged(&earlier, 0, Over::Step).0,
+            judge(&earlier, 0, TimeScope::Step).verdict,
             Verdict::Inconclusive,
             "no member has answered since"
         );
-        let earlier = record(&[(1, 1, 2, 1), (3, 1, 3, 1), (14, 1, 3, 1)], 30);
+        let earlier = state_with(&[(1, 1, 2, 1), (3, 1, 3, 1), (14, 1, 3, 1)], 30);
         assert_eq!(
-            judged(&earlier, 0, Over::Step).0,
+            judge(&earlier, 0, TimeScope::Step).verdict,
             Verdict::Pass,
             "it was before the step"
         );
         assert_eq!(
-            judged(&earlier, 0, Over::Run).0,
+            judge(&earlier, 0, TimeScope::Run).verdict,
             Verdict::Fail,
             "but in the run"
         );
@@ -277,16 +282,22 @@ mod tests {
     #[test]
     fn the_first_voter_counts_although_its_first_sample_is_later_than_the_start_of_the_step() {
         assert_eq!(
-            judged(&record(&[(11, 1, 2, 1), (14, 1, 2, 1)], 30), 0, Over::Step).0,
+            judge(
+                &state_with(&[(11, 1, 2, 1), (14, 1, 2, 1)], 30),
+                0,
+                TimeScope::Step
+            )
+            .verdict,
             Verdict::Pass
         );
     }
 
     #[test]
-    fn without_a_word_of_any_leader_nothing_is_known() {
-        assert_eq!(
-            judged(&record(&[(1, 1, 2, 0)], 30), 0, Over::Step),
-            (Verdict::Inconclusive, "no voter reported a leader".into())
+    fn is_inconclusive_if_no_leader_was_reported() {
+        assert_judgement(
+            &judge(&state_with(&[(1, 1, 2, 0)], 30), 0, TimeScope::Step),
+            Verdict::Inconclusive,
+            "no voter reported a leader",
         );
     }
 }

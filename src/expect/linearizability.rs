@@ -6,9 +6,9 @@ use std::collections::HashSet;
 
 use crate::event::Op;
 
-/// Maximum steps and remembered states of one search; a state takes one bit per call.
-const MOST_STEPS: usize = 2_000_000;
-const MOST_PLACES: usize = 100_000;
+const MAX_SEARCH_STEPS: usize = 2_000_000;
+/// A visited state takes one bit per call.
+const MAX_VISITED_STATES: usize = 100_000;
 
 /// A call; its times can have any unit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,164 +21,287 @@ pub(super) struct Call {
     pub(super) ended: Option<u64>,
 }
 
-/// The content of the register.
+impl Call {
+    fn latest_effect(self) -> u64 {
+        self.ended.unwrap_or(u64::MAX)
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum State {
-    /// Unknown until the first read.
-    Anything,
+pub(super) enum RegisterState {
+    /// It may hold anything until the first read.
+    Unknown,
     /// This value, or none.
     Holds(Option<u64>),
 }
 
-/// The result of a search.
+impl RegisterState {
+    /// The state after this call; `None` if it is a read that cannot return its value now.
+    fn after(self, call: Call) -> Option<Self> {
+        match (call.op, self) {
+            (Op::Read, Self::Holds(value)) if value != call.value => None,
+            _ => Some(Self::Holds(call.value)),
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Search {
-    /// There is such an order.
+pub(super) enum OrderSearch {
+    /// There is a valid order.
     Found,
-    /// There is no such order; contains the call at which the longest attempt failed.
+    /// There is none. The longest attempt failed at the call with this index.
     Stuck(usize),
     /// Unknown, because there are too many orders.
     TooLarge,
 }
 
-/// Does this order of all calls explain them? If an order is known, no search is needed.
-pub(super) fn explains(calls: &[Call], order: &[usize], start: State) -> bool {
-    let mut state = start;
-    for at in order {
-        match apply(calls[*at], state) {
-            Some(then) => state = then,
+/// Whether this order of the calls' indexes is valid. If one is, no search is needed.
+pub(super) fn is_valid_order(calls: &[Call], order: &[usize], initial: RegisterState) -> bool {
+    let mut state = initial;
+    let mut latest_start = 0;
+
+    for &index in order {
+        let call = calls[index];
+        let ended_before_an_earlier_call = call.latest_effect() < latest_start;
+        if ended_before_an_earlier_call {
+            return false;
+        }
+        latest_start = latest_start.max(call.began);
+
+        match state.after(call) {
+            Some(next_state) => state = next_state,
             None => return false,
         }
     }
-    let mut first_end = u64::MAX;
-    order.iter().rev().all(|at| {
-        let after = first_end >= calls[*at].began;
-        first_end = first_end.min(calls[*at].ended.unwrap_or(u64::MAX));
-        after
-    })
+    true
 }
 
-/// The start or end of a call, in the linked list of those that are not ordered yet: when, whether it is the end, and which call.
-type Edge = (u64, bool, usize);
+pub(super) fn search_order(calls: &[Call], initial: RegisterState) -> OrderSearch {
+    Searcher::new(calls, initial).run()
+}
 
-struct Searcher<'a> {
-    calls: &'a [Call],
-    /// Starts at 1; 0 is before the first edge, and the last one is after all.
+/// Starts sort first, so that a call that starts when another one ends overlaps with it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum EdgeKind {
+    Start,
+    End,
+}
+
+/// The start or the end of a call.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Edge {
+    time: u64,
+    kind: EdgeKind,
+    call: usize,
+}
+
+/// Where the two edges of a call are in an [`EdgeList`].
+#[derive(Clone, Copy, Default)]
+struct EdgePositions {
+    start: usize,
+    end: usize,
+}
+
+/// The edges of the calls that are not ordered yet, by time, as a doubly linked list.
+///
+/// Position 0 is the head, positions 1 to `edges.len()` are the edges, and the one after them is the tail.
+struct EdgeList {
     edges: Vec<Edge>,
     next: Vec<usize>,
-    before: Vec<usize>,
-    /// The positions of each call's two edges.
-    places: Vec<(usize, usize)>,
+    previous: Vec<usize>,
+    positions_by_call: Vec<EdgePositions>,
 }
 
-/// Searches for an order.
-pub(super) fn search(calls: &[Call], start: State) -> Search {
-    Searcher::new(calls).run(start)
+impl EdgeList {
+    fn new(calls: &[Call]) -> Self {
+        let mut edges = Vec::new();
+        for (index, call) in calls.iter().enumerate() {
+            edges.push(Edge {
+                time: call.began,
+                kind: EdgeKind::Start,
+                call: index,
+            });
+            edges.push(Edge {
+                time: call.latest_effect(),
+                kind: EdgeKind::End,
+                call: index,
+            });
+        }
+        edges.sort_unstable();
+
+        let mut positions_by_call = vec![EdgePositions::default(); calls.len()];
+        for (position, edge) in (1..).zip(&edges) {
+            match edge.kind {
+                EdgeKind::Start => positions_by_call[edge.call].start = position,
+                EdgeKind::End => positions_by_call[edge.call].end = position,
+            }
+        }
+
+        let tail = edges.len() + 1;
+        Self {
+            edges,
+            next: (0..=tail).map(|position| tail.min(position + 1)).collect(),
+            previous: (0..=tail)
+                .map(|position| position.saturating_sub(1))
+                .collect(),
+            positions_by_call,
+        }
+    }
+
+    /// `None` at the tail.
+    fn get(&self, position: usize) -> Option<Edge> {
+        self.edges.get(position - 1).copied()
+    }
+
+    fn first_position(&self) -> usize {
+        self.next[0]
+    }
+
+    fn position_after_start_of(&self, call: usize) -> usize {
+        self.next[self.positions_by_call[call].start]
+    }
+
+    /// Unlinks the edges of a call. They keep their links, so that they can be restored.
+    fn remove(&mut self, call: usize) {
+        let EdgePositions { start, end } = self.positions_by_call[call];
+        for position in [start, end] {
+            let previous = self.previous[position];
+            let next = self.next[position];
+            self.next[previous] = next;
+            self.previous[next] = previous;
+        }
+    }
+
+    /// Undoes the last [`Self::remove`].
+    fn restore(&mut self, call: usize) {
+        let EdgePositions { start, end } = self.positions_by_call[call];
+        for position in [end, start] {
+            let previous = self.previous[position];
+            let next = self.next[position];
+            self.next[previous] = position;
+            self.previous[next] = position;
+        }
+    }
+}
+
+/// A set of calls, with one bit for each index.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct CallSet(Vec<u64>);
+
+impl CallSet {
+    fn with_capacity(calls: usize) -> Self {
+        Self(vec![0; calls.div_ceil(64)])
+    }
+
+    fn insert(&mut self, call: usize) {
+        self.0[call / 64] |= 1 << (call % 64);
+    }
+
+    fn remove(&mut self, call: usize) {
+        self.0[call / 64] &= !(1 << (call % 64));
+    }
+}
+
+struct OrderedCall {
+    call: usize,
+    state_before: RegisterState,
+}
+
+/// Builds an order call by call, and backtracks when it reaches the end of a call that is not in it.
+struct Searcher<'a> {
+    calls: &'a [Call],
+    unordered: EdgeList,
+    order: Vec<OrderedCall>,
+    /// The calls in `order`.
+    ordered: CallSet,
+    /// The register after the calls in `order`.
+    state: RegisterState,
+    /// Two orders of the same calls that lead to the same state have the same continuations.
+    visited: HashSet<(CallSet, RegisterState)>,
 }
 
 impl<'a> Searcher<'a> {
-    fn new(calls: &'a [Call]) -> Self {
-        let mut edges: Vec<Edge> = vec![(0, false, 0)];
-        for (at, call) in calls.iter().enumerate() {
-            edges.push((call.began, false, at));
-            edges.push((call.ended.unwrap_or(u64::MAX), true, at));
-        }
-        // starts come first at equal times, so that such calls overlap
-        edges[1..].sort_unstable();
-        let mut places = vec![(0, 0); calls.len()];
-        for (place, (_, end, call)) in edges.iter().enumerate().skip(1) {
-            if *end {
-                places[*call].1 = place
-            } else {
-                places[*call].0 = place
-            }
-        }
-        let behind = edges.len();
-        let next = (1..=behind).chain([behind]).collect();
-        let before = [0].into_iter().chain(0..behind).collect();
+    fn new(calls: &'a [Call], initial: RegisterState) -> Self {
         Self {
             calls,
-            edges,
-            next,
-            before,
-            places,
+            unordered: EdgeList::new(calls),
+            order: Vec::new(),
+            ordered: CallSet::with_capacity(calls.len()),
+            state: initial,
+            visited: HashSet::new(),
         }
     }
 
-    fn run(mut self, start: State) -> Search {
-        let behind = self.edges.len();
-        let mut state = start;
-        let mut placed = vec![0_u64; self.calls.len().div_ceil(64)];
-        let mut stack: Vec<(usize, State)> = Vec::new();
-        let mut seen: HashSet<(Vec<u64>, State)> = HashSet::new();
-        let (mut longest, mut stuck) = (0, 0);
-        let mut at = self.next[0];
-        for _ in 0..MOST_STEPS {
-            if at == behind {
-                return Search::Found;
-            }
-            let (_, end, call) = self.edges[at];
-            if !end {
-                if let Some(then) = apply(self.calls[call], state) {
-                    placed[call / 64] |= 1 << (call % 64);
-                    if seen.insert((placed.clone(), then)) {
-                        stack.push((call, state));
-                        state = then;
-                        self.take_out(call);
-                        at = self.next[0];
-                        if seen.len() > MOST_PLACES {
-                            return Search::TooLarge;
-                        }
-                        continue;
-                    }
-                    placed[call / 64] &= !(1 << (call % 64));
-                }
-                at = self.next[at];
-                continue;
-            }
-            // all calls that certainly took effect are in the order
-            if self.calls[call].ended.is_none() {
-                return Search::Found;
-            }
-            if stack.len() >= longest {
-                (longest, stuck) = (stack.len(), call);
-            }
-            let Some((last, was)) = stack.pop() else {
-                return Search::Stuck(stuck);
+    fn run(mut self) -> OrderSearch {
+        let mut longest_order = 0;
+        let mut stuck_at = 0;
+        let mut position = self.unordered.first_position();
+
+        for _ in 0..MAX_SEARCH_STEPS {
+            let Some(edge) = self.unordered.get(position) else {
+                return OrderSearch::Found;
             };
-            state = was;
-            placed[last / 64] &= !(1 << (last % 64));
-            self.put_back(last);
-            at = self.next[self.places[last].0];
+
+            match edge.kind {
+                EdgeKind::Start => {
+                    position = if self.try_append(edge.call) {
+                        self.unordered.first_position()
+                    } else {
+                        self.unordered.position_after_start_of(edge.call)
+                    };
+                    if self.visited.len() > MAX_VISITED_STATES {
+                        return OrderSearch::TooLarge;
+                    }
+                }
+                // Calls without an end sort last, so all that certainly took effect are in the order.
+                EdgeKind::End if self.calls[edge.call].ended.is_none() => {
+                    return OrderSearch::Found;
+                }
+                EdgeKind::End => {
+                    if self.order.len() >= longest_order {
+                        longest_order = self.order.len();
+                        stuck_at = edge.call;
+                    }
+
+                    let Some(undone_call) = self.undo_last() else {
+                        return OrderSearch::Stuck(stuck_at);
+                    };
+                    position = self.unordered.position_after_start_of(undone_call);
+                }
+            }
         }
-        Search::TooLarge
+        OrderSearch::TooLarge
     }
 
-    fn take_out(&mut self, call: usize) {
-        let (begin, end) = self.places[call];
-        for place in [begin, end] {
-            let (before, next) = (self.before[place], self.next[place]);
-            self.next[before] = next;
-            self.before[next] = before;
+    /// Appends a call to the order, unless it is impossible now or leads to a state that was visited. Returns whether it did.
+    fn try_append(&mut self, call: usize) -> bool {
+        let Some(next_state) = self.state.after(self.calls[call]) else {
+            return false;
+        };
+
+        self.ordered.insert(call);
+        let is_new = self.visited.insert((self.ordered.clone(), next_state));
+        if !is_new {
+            self.ordered.remove(call);
+            return false;
         }
+
+        self.order.push(OrderedCall {
+            call,
+            state_before: self.state,
+        });
+        self.state = next_state;
+        self.unordered.remove(call);
+        true
     }
 
-    /// Reverses `take_out`, in reverse order.
-    fn put_back(&mut self, call: usize) {
-        let (begin, end) = self.places[call];
-        for place in [end, begin] {
-            let (before, next) = (self.before[place], self.next[place]);
-            self.next[before] = place;
-            self.before[next] = place;
-        }
-    }
-}
-
-/// The register after this call, if the call is possible now.
-fn apply(call: Call, state: State) -> Option<State> {
-    match (call.op, state) {
-        (Op::Write, _) | (Op::Read, State::Anything) => Some(State::Holds(call.value)),
-        (Op::Read, State::Holds(held)) => (call.value == held).then_some(state),
+    /// Takes the last call out of the order, and returns it.
+    fn undo_last(&mut self) -> Option<usize> {
+        let OrderedCall { call, state_before } = self.order.pop()?;
+        self.state = state_before;
+        self.ordered.remove(call);
+        self.unordered.restore(call);
+        Some(call)
     }
 }
 
@@ -204,31 +327,31 @@ mod tests {
         }
     }
 
-    fn from_nothing(calls: &[Call]) -> Search {
-        search(calls, State::Holds(None))
+    fn search_from_empty(calls: &[Call]) -> OrderSearch {
+        search_order(calls, RegisterState::Holds(None))
     }
 
     #[test]
-    fn calls_that_overlap_may_come_in_any_order_and_others_in_theirs_alone() {
-        assert_eq!(from_nothing(&[]), Search::Found);
+    fn only_overlapping_calls_may_be_reordered() {
+        assert_eq!(search_from_empty(&[]), OrderSearch::Found);
         assert_eq!(
-            from_nothing(&[write(1, 0, 10), read(0, 5, 6), read(1, 7, 8)]),
-            Search::Found,
+            search_from_empty(&[write(1, 0, 10), read(0, 5, 6), read(1, 7, 8)]),
+            OrderSearch::Found,
             "in the middle of the write"
         );
         assert_eq!(
-            from_nothing(&[write(1, 0, 10), read(1, 5, 6), read(0, 7, 8)]),
-            Search::Stuck(2),
+            search_from_empty(&[write(1, 0, 10), read(1, 5, 6), read(0, 7, 8)]),
+            OrderSearch::Stuck(2),
             "and back again"
         );
         assert_eq!(
-            from_nothing(&[write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)]),
-            Search::Stuck(2),
+            search_from_empty(&[write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)]),
+            OrderSearch::Stuck(2),
             "it was overwritten"
         );
         assert_eq!(
-            from_nothing(&[write(1, 0, 4), write(2, 2, 3), read(1, 5, 6)]),
-            Search::Found,
+            search_from_empty(&[write(1, 0, 4), write(2, 2, 3), read(1, 5, 6)]),
+            OrderSearch::Found,
             "the writes overlap"
         );
         let both = [
@@ -238,125 +361,146 @@ mod tests {
             read(2, 12, 13),
         ];
         assert_eq!(
-            from_nothing(&both),
-            Search::Stuck(3),
+            search_from_empty(&both),
+            OrderSearch::Stuck(3),
             "one of the two was the last"
         );
     }
 
     #[test]
-    fn an_order_that_is_known_is_looked_through_in_its_turn() {
+    fn a_given_order_is_checked_for_values_and_times() {
         let calls = [write(1, 0, 9), write(2, 0, 9), read(1, 10, 11)];
-        assert!(explains(&calls, &[1, 0, 2], State::Holds(None)));
+        assert!(is_valid_order(
+            &calls,
+            &[1, 0, 2],
+            RegisterState::Holds(None)
+        ));
         assert!(
-            !explains(&calls, &[0, 1, 2], State::Holds(None)),
+            !is_valid_order(&calls, &[0, 1, 2], RegisterState::Holds(None)),
             "it reads what was overwritten"
         );
         let apart = [write(1, 0, 1), write(2, 2, 3), read(1, 4, 5)];
         assert!(
-            !explains(&apart, &[1, 0, 2], State::Holds(None)),
+            !is_valid_order(&apart, &[1, 0, 2], RegisterState::Holds(None)),
             "the first had ended"
         );
     }
 
     #[test]
     fn a_write_of_unknown_end_comes_at_any_later_time_or_never() {
-        let open = Call {
+        let without_end = Call {
             ended: None,
             ..write(1, 5, 0)
         };
         assert_eq!(
-            from_nothing(&[open, write(2, 6, 7), read(2, 8, 9), read(1, 50, 51)]),
-            Search::Found
+            search_from_empty(&[without_end, write(2, 6, 7), read(2, 8, 9), read(1, 50, 51)]),
+            OrderSearch::Found
         );
         assert_eq!(
-            from_nothing(&[open, write(2, 6, 7), read(2, 8, 9)]),
-            Search::Found
+            search_from_empty(&[without_end, write(2, 6, 7), read(2, 8, 9)]),
+            OrderSearch::Found
         );
         assert_eq!(
-            from_nothing(&[open, read(1, 1, 2)]),
-            Search::Stuck(1),
+            search_from_empty(&[without_end, read(1, 1, 2)]),
+            OrderSearch::Stuck(1),
             "but not before it was sent"
         );
     }
 
     #[test]
-    fn what_was_before_may_be_anything_but_only_one_thing() {
+    fn the_first_read_determines_an_unknown_initial_value() {
         assert_eq!(
-            search(&[read(7, 0, 1), read(7, 2, 3)], State::Anything),
-            Search::Found
+            search_order(&[read(7, 0, 1), read(7, 2, 3)], RegisterState::Unknown),
+            OrderSearch::Found
         );
         assert_eq!(
-            search(&[read(7, 0, 1), read(8, 2, 3)], State::Anything),
-            Search::Stuck(1)
+            search_order(&[read(7, 0, 1), read(8, 2, 3)], RegisterState::Unknown),
+            OrderSearch::Stuck(1)
         );
     }
 
-    /// Random calls of four clients; compares the result with trying every order.
-    #[test]
-    fn it_agrees_with_who_tries_all_orders() {
-        let mut random = fastrand::Rng::with_seed(7);
-        let (mut found, mut stuck) = (0, 0);
-        for _ in 0..2_000 {
-            let calls: Vec<Call> = (0..random.u64(1..7))
-                .map(|n| {
-                    let began = random.u64(0..12);
-                    let ended = (random.u8(0..5) > 0).then(|| began + random.u64(1..6));
-                    let op = if random.bool() { Op::Write } else { Op::Read };
-                    let value = if op == Op::Write {
-                        Some(n + 1)
-                    } else {
-                        Some(random.u64(0..7)).filter(|v| *v > 0)
-                    };
-                    let ended = if op == Op::Read {
-                        ended.or(Some(began + 1))
-                    } else {
-                        ended
-                    };
-                    Call {
-                        op,
-                        value,
-                        began,
-                        ended,
-                    }
-                })
-                .collect();
-            let (fast, slow) = (
-                from_nothing(&calls),
-                brute(&calls, &mut Vec::new(), State::Holds(None)),
-            );
-            assert_eq!(fast == Search::Found, slow, "{calls:?}");
-            if slow { found += 1 } else { stuck += 1 }
+    fn random_call(random: &mut fastrand::Rng, value_to_write: u64) -> Call {
+        let began = random.u64(0..12);
+        let has_ended = random.u8(0..5) > 0;
+        let ended = has_ended.then(|| began + random.u64(1..6));
+
+        if random.bool() {
+            Call {
+                op: Op::Write,
+                value: Some(value_to_write),
+                began,
+                ended,
+            }
+        } else {
+            read(random.u64(0..7), began, ended.unwrap_or(began + 1))
         }
-        assert!(found > 200 && stuck > 200, "{found} {stuck}");
     }
 
-    fn brute(calls: &[Call], placed: &mut Vec<usize>, state: State) -> bool {
-        let left = |at: &usize| !placed.contains(at);
-        let open: Vec<usize> = (0..calls.len()).filter(left).collect();
-        if open.iter().all(|at| calls[*at].ended.is_none()) {
-            return true;
-        }
-        let first = open
+    /// Whether `order` can be continued to a valid one, by trying every continuation.
+    fn has_order_by_brute_force(
+        calls: &[Call],
+        order: &mut Vec<usize>,
+        state: RegisterState,
+    ) -> bool {
+        let remaining: Vec<usize> = (0..calls.len())
+            .filter(|index| !order.contains(index))
+            .collect();
+        let Some(first_end) = remaining
             .iter()
-            .filter_map(|at| calls[*at].ended)
+            .filter_map(|&index| calls[index].ended)
             .min()
-            .unwrap_or(u64::MAX);
-        open.iter()
-            .filter(|at| calls[**at].began <= first)
-            .any(|at| {
-                let Some(then) = apply(calls[*at], state) else {
-                    return false;
-                };
-                placed.push(*at);
-                let good = brute(calls, placed, then);
-                placed.pop();
-                good
-            })
+        else {
+            return true;
+        };
+
+        for index in remaining {
+            if calls[index].began <= first_end
+                && let Some(next_state) = state.after(calls[index])
+            {
+                order.push(index);
+                let is_valid = has_order_by_brute_force(calls, order, next_state);
+                order.pop();
+                if is_valid {
+                    return true;
+                }
+            }
+        }
+        false
     }
 
     #[test]
-    fn thousands_of_calls_are_gone_through_and_a_search_that_grows_too_large_ends() {
+    fn the_search_agrees_with_brute_force() {
+        let mut random = fastrand::Rng::with_seed(7);
+        let mut with_order = 0;
+        let mut without_order = 0;
+
+        for _ in 0..2_000 {
+            let calls: Vec<Call> = (1..=random.u64(1..7))
+                .map(|value| random_call(&mut random, value))
+                .collect();
+
+            let has_order =
+                has_order_by_brute_force(&calls, &mut Vec::new(), RegisterState::Holds(None));
+            assert_eq!(
+                search_from_empty(&calls) == OrderSearch::Found,
+                has_order,
+                "{calls:?}"
+            );
+
+            if has_order {
+                with_order += 1;
+            } else {
+                without_order += 1;
+            }
+        }
+        assert!(
+            with_order > 200 && without_order > 200,
+            "{with_order} {without_order}"
+        );
+    }
+
+    #[test]
+    fn handles_thousands_of_calls_and_gives_up_on_too_many_orders() {
         let many: Vec<Call> = (0..2_000)
             .flat_map(|n| {
                 [
@@ -365,10 +509,10 @@ mod tests {
                 ]
             })
             .collect();
-        assert_eq!(from_nothing(&many), Search::Found);
+        assert_eq!(search_from_empty(&many), OrderSearch::Found);
         // all concurrent, and a read that none of them explains
-        let mut knot: Vec<Call> = (0..40).map(|n| write(n + 1, 0, 100)).collect();
-        knot.push(read(99, 50, 60));
-        assert_eq!(from_nothing(&knot), Search::TooLarge);
+        let mut concurrent: Vec<Call> = (0..40).map(|n| write(n + 1, 0, 100)).collect();
+        concurrent.push(read(99, 50, 60));
+        assert_eq!(search_from_empty(&concurrent), OrderSearch::TooLarge);
     }
 }

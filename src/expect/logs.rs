@@ -10,8 +10,10 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 
 use self::search::{Search, SearchResult};
-use super::{Ask, Check, Expectation, FailedPart, Failure, Seen};
+use super::{Ask, Check, Component, Conclusion, Expectation, FailedPart, Failure, Seen};
 use crate::event::{Evidence, Judgement, Verdict};
+use crate::state::NodeState;
+use crate::sys::clock::Stamp;
 use crate::workflow::When;
 
 /// A running component is measured once a second.
@@ -35,35 +37,36 @@ const MEASURED_WITHIN: Duration = Duration::from_secs(2);
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Logs {
     /// The logs of etcd.
-    pub etcd: Option<Texts>,
+    pub etcd: Option<LogPatterns>,
     /// The logs of the API servers.
-    pub kube_apiserver: Option<Texts>,
+    pub kube_apiserver: Option<LogPatterns>,
     /// The journals of the kubelets.
-    pub kubelet: Option<Texts>,
+    pub kubelet: Option<LogPatterns>,
     /// The output of kubeadm.
-    pub kubeadm: Option<Texts>,
+    pub kubeadm: Option<LogPatterns>,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
 
 impl Logs {
-    /// The components with conditions, by name.
-    pub fn each(&self) -> impl Iterator<Item = (&'static str, &Texts)> {
-        let all = [
-            ("etcd", &self.etcd),
-            ("kube-apiserver", &self.kube_apiserver),
-            ("kubelet", &self.kubelet),
-            ("kubeadm", &self.kubeadm),
+    fn patterns_by_component(&self) -> impl Iterator<Item = (Component, &LogPatterns)> {
+        let components = [
+            (Component::Etcd, &self.etcd),
+            (Component::KubeApiserver, &self.kube_apiserver),
+            (Component::Kubelet, &self.kubelet),
+            (Component::Kubeadm, &self.kubeadm),
         ];
-        all.into_iter()
-            .filter_map(|(name, texts)| Some((name, texts.as_ref()?)))
+        components
+            .into_iter()
+            .filter_map(|(component, patterns)| Some((component, patterns.as_ref()?)))
     }
 }
 
 /// Conditions for a component's logs on all nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Texts {
+#[schemars(rename = "Texts")]
+pub struct LogPatterns {
     /// Each of these texts must be in a line on at least one node.
     #[serde(default)]
     pub some: Vec<String>,
@@ -78,83 +81,114 @@ impl Expectation for Logs {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        if self.each().next().is_none() {
-            at.wrong_with(
+    fn check(&self, context: &mut Check<'_, '_>) {
+        if self.patterns_by_component().next().is_none() {
+            context.report_with_help(
                 "`logs` expects nothing",
                 "add etcd, kube-apiserver, kubelet or kubeadm",
             );
         }
-        for (component, texts) in self.each() {
-            if at.nodes.is_etcd_alone() && component != "etcd" {
-                at.key(component).wrong(format!(
-                    "there is no {component}, because this cluster has only etcd"
-                ));
+
+        for (component, patterns) in self.patterns_by_component() {
+            context.require_component(component);
+            patterns.check(&mut context.at_key(component.as_str()));
+        }
+    }
+
+    fn describe(&self) -> String {
+        let descriptions: Vec<String> = self
+            .patterns_by_component()
+            .map(|(component, patterns)| format!("{component}: {}", patterns.describe()))
+            .collect();
+        descriptions.join("; ")
+    }
+
+    async fn gather(&self, context: &Ask<'_>) {
+        for (component, patterns) in self.patterns_by_component() {
+            for text in patterns.texts() {
+                let matches = match component {
+                    Component::Kubeadm => context.seen(|current| search_kubeadm(current, text)),
+                    _ => search_nodes(context, component, text).await,
+                };
+                context.publish(matches.into_evidence(component, text));
             }
-            if texts.some.is_empty() && texts.none.is_empty() {
-                at.key(component)
-                    .wrong_with("no text given", "add `some: [TEXT]` or `none: [TEXT]`");
-            }
-            for (key, list) in [("some", &texts.some), ("none", &texts.none)] {
-                if list.iter().any(String::is_empty) {
-                    at.key(component)
-                        .key(key)
-                        .wrong("this text is empty, so every line contains it");
+        }
+    }
+
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        self.patterns_by_component()
+            .map(|(component, patterns)| patterns.judge(component, context.evidence))
+            .collect()
+    }
+
+    fn failures(&self, part: FailedPart, context: &Seen<'_>, _: &[Judgement]) -> Vec<Failure> {
+        let mut failures = Vec::new();
+        for (component, patterns) in self.patterns_by_component() {
+            for conclusion in patterns.judge_each_text(component, context.evidence) {
+                if conclusion.verdict == Verdict::Fail {
+                    failures.push(Failure {
+                        part,
+                        node: None,
+                        text: format!("logs {component}: {}", conclusion.actual),
+                    });
                 }
+            }
+        }
+        failures
+    }
+}
+
+impl LogPatterns {
+    /// All texts, in the order in which they are searched for.
+    fn texts(&self) -> impl Iterator<Item = &String> {
+        self.some.iter().chain(&self.none)
+    }
+
+    fn check(&self, context: &mut Check<'_, '_>) {
+        if self.some.is_empty() && self.none.is_empty() {
+            context.report_with_help("no text given", "add `some: [TEXT]` or `none: [TEXT]`");
+        }
+
+        for (key, texts) in [("some", &self.some), ("none", &self.none)] {
+            if texts.iter().any(String::is_empty) {
+                context
+                    .at_key(key)
+                    .report("this text is empty, so every line contains it");
             }
         }
     }
 
     fn describe(&self) -> String {
-        self.each()
-            .map(|(component, texts)| format!("{component}: {}", words(texts)))
-            .collect::<Vec<_>>()
-            .join("; ")
+        let required = self.some.iter().map(|text| format!("{text:?} somewhere"));
+        let forbidden = self.none.iter().map(|text| format!("{text:?} nowhere"));
+        required.chain(forbidden).collect::<Vec<_>>().join(", ")
     }
 
-    /// Searches the logs of all nodes that have this component.
-    async fn gather(&self, ask: &Ask<'_>) {
-        for (component, texts) in self.each() {
-            for text in texts.some.iter().chain(&texts.none) {
-                let Matches {
-                    nodes,
-                    unread,
-                    never_ran,
-                } = if component == "kubeadm" {
-                    ask.seen(|seen| search_kubeadm(seen, text))
-                } else {
-                    search_nodes(ask, component, text).await
-                };
-                ask.publish(Evidence::Log {
-                    component: component.to_owned(),
-                    text: text.clone(),
-                    nodes,
-                    unread,
-                    never_ran,
-                });
-            }
+    fn judge(&self, component: Component, evidence: &[Evidence]) -> Judgement {
+        let conclusion = Conclusion::combine(self.judge_each_text(component, evidence), ", ");
+        conclusion.into_judgement(format!("logs {component}"), self.describe())
+    }
+
+    fn judge_each_text(&self, component: Component, evidence: &[Evidence]) -> Vec<Conclusion> {
+        let mut conclusions = Vec::new();
+        for (index, text) in self.texts().enumerate() {
+            // In a record, different secrets are the same mask. Their searches are in the order of the texts.
+            let later_duplicates = self
+                .texts()
+                .skip(index + 1)
+                .filter(|later| *later == text)
+                .count();
+            let matches = Matches::from_evidence(evidence, component, text, later_duplicates);
+
+            let is_required = index < self.some.len();
+            let verdict = if is_required {
+                matches.judge_required()
+            } else {
+                matches.judge_forbidden()
+            };
+            conclusions.push(Conclusion::new(verdict, matches.describe(component, text)));
         }
-    }
-
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        self.each()
-            .map(|(component, texts)| verdict(component, texts, seen.evidence))
-            .collect()
-    }
-
-    fn failures(&self, part: FailedPart, seen: &Seen<'_>, _: &[Judgement]) -> Vec<Failure> {
-        let mut failures = Vec::new();
-        for (component, texts) in self.each() {
-            let failed = judge_texts(component, texts, seen.evidence)
-                .into_iter()
-                .filter(|(verdict, _)| *verdict == Verdict::Fail);
-            failures.extend(failed.map(|(_, saw)| Failure {
-                part,
-                node: None,
-                text: format!("logs {component}: {saw}"),
-            }));
-        }
-        failures
+        conclusions
     }
 }
 
@@ -170,21 +204,38 @@ struct Matches {
 }
 
 impl Matches {
-    /// The last search for a text, after skipping `later` ones.
+    fn not_searched(reason: &str) -> Self {
+        Self {
+            unread: vec![reason.to_owned()],
+            ..Self::default()
+        }
+    }
+
+    fn into_evidence(self, component: Component, text: &str) -> Evidence {
+        Evidence::Log {
+            component: component.to_string(),
+            text: text.to_owned(),
+            nodes: self.nodes,
+            unread: self.unread,
+            never_ran: self.never_ran,
+        }
+    }
+
+    /// The last search for a text, after skipping this many later ones. The very last one if there are too few.
     fn from_evidence(
-        all: &[Evidence],
-        wanted_component: &str,
-        wanted_text: &str,
-        later: usize,
+        evidence: &[Evidence],
+        searched_component: Component,
+        searched_text: &str,
+        later_searches: usize,
     ) -> Self {
-        let mut searches = all.iter().rev().filter_map(|evidence| match evidence {
+        let mut newest_first = evidence.iter().rev().filter_map(|evidence| match evidence {
             Evidence::Log {
                 component,
                 text,
                 nodes,
                 unread,
                 never_ran,
-            } if component == wanted_component && text == wanted_text => Some(Self {
+            } if component == searched_component.as_str() && text == searched_text => Some(Self {
                 nodes: nodes.clone(),
                 unread: unread.clone(),
                 never_ran: *never_ran,
@@ -192,29 +243,38 @@ impl Matches {
             _ => None,
         });
 
-        let search = searches.clone().nth(later).or_else(|| searches.next());
-        search.unwrap_or_else(|| Self {
-            unread: vec!["nobody searched".to_owned()],
-            ..Self::default()
-        })
+        let search = newest_first
+            .clone()
+            .nth(later_searches)
+            .or_else(|| newest_first.next());
+        search.unwrap_or_else(|| Self::not_searched("nobody searched"))
     }
 
-    fn judge_some(&self) -> Verdict {
-        Verdict::of(
-            self.nodes.is_empty() && self.unread.is_empty(),
-            !self.nodes.is_empty(),
-        )
-    }
-
-    fn judge_none(&self) -> Verdict {
-        if self.never_ran {
-            Verdict::NotApplicable
+    /// The verdict on a text in `some`.
+    fn judge_required(&self) -> Verdict {
+        if !self.nodes.is_empty() {
+            Verdict::Pass
+        } else if self.unread.is_empty() {
+            Verdict::Fail
         } else {
-            Verdict::of(!self.nodes.is_empty(), self.unread.is_empty())
+            Verdict::Inconclusive
         }
     }
 
-    fn describe(&self, component: &str, text: &str) -> String {
+    /// The verdict on a text in `none`.
+    fn judge_forbidden(&self) -> Verdict {
+        if self.never_ran {
+            Verdict::NotApplicable
+        } else if !self.nodes.is_empty() {
+            Verdict::Fail
+        } else if self.unread.is_empty() {
+            Verdict::Pass
+        } else {
+            Verdict::Inconclusive
+        }
+    }
+
+    fn describe(&self, component: Component, text: &str) -> String {
         let place = if self.nodes.is_empty() {
             "no node".to_owned()
         } else {
@@ -229,61 +289,16 @@ impl Matches {
     }
 }
 
-fn verdict(component: &str, texts: &Texts, evidence: &[Evidence]) -> Judgement {
-    let (verdicts, saw): (Vec<Verdict>, Vec<String>) =
-        judge_texts(component, texts, evidence).into_iter().unzip();
-    let verdict = verdicts.into_iter().max().unwrap_or(Verdict::Inconclusive);
-    Judgement {
-        name: format!("logs {component}"),
-        verdict,
-        wanted: words(texts),
-        saw: saw.join(", "),
-        evidence: Vec::new(),
-    }
-}
-
-/// The verdict on each text, with where it was found.
-fn judge_texts(component: &str, texts: &Texts, evidence: &[Evidence]) -> Vec<(Verdict, String)> {
-    let all: Vec<&String> = texts.some.iter().chain(&texts.none).collect();
-    let mut verdicts = Vec::new();
-    for (index, text) in all.iter().enumerate() {
-        // In a record, different secrets are the same mask. Their searches are in the order of the texts.
-        let later_alike = all[index + 1..]
-            .iter()
-            .filter(|later| *later == text)
-            .count();
-        let matches = Matches::from_evidence(evidence, component, text, later_alike);
-
-        let verdict = if index < texts.some.len() {
-            matches.judge_some()
-        } else {
-            matches.judge_none()
-        };
-        verdicts.push((verdict, matches.describe(component, text)));
-    }
-    verdicts
-}
-
-fn words(texts: &Texts) -> String {
-    let some = texts.some.iter().map(|text| format!("{text:?} somewhere"));
-    let none = texts.none.iter().map(|text| format!("{text:?} nowhere"));
-    some.chain(none).collect::<Vec<_>>().join(", ")
-}
-
 /// Searches the output of the kubeadm commands that joinder ran.
-fn search_kubeadm(seen: &Seen<'_>, text: &str) -> Matches {
-    let from = seen.window.from;
+fn search_kubeadm(context: &Seen<'_>, text: &str) -> Matches {
+    let task_start = context.window.from;
     let mut matches = Matches {
         never_ran: true,
         ..Matches::default()
     };
 
-    for (name, node) in &seen.state.nodes {
-        if node
-            .kubeadm
-            .iter()
-            .all(|run| run.ended.is_some_and(|ended| ended < from))
-        {
+    for (name, node) in &context.state.nodes {
+        if !has_run_kubeadm_since(node, task_start) {
             continue;
         }
         matches.never_ran = false;
@@ -291,12 +306,15 @@ fn search_kubeadm(seen: &Seen<'_>, text: &str) -> Matches {
         let lines: Vec<&String> = node
             .lines
             .iter()
-            .filter(|(at, _)| *at >= from)
+            .filter(|(time, _)| *time >= task_start)
             .map(|(_, line)| line)
             .collect();
         if lines.iter().any(|line| line.contains(text)) {
             matches.nodes.push(name.clone());
-        } else if node.lines_dropped.is_some_and(|dropped| dropped >= from) {
+        } else if node
+            .lines_dropped
+            .is_some_and(|dropped| dropped >= task_start)
+        {
             matches.unread.push(format!(
                 "{name}: only its last {} lines were kept",
                 lines.len()
@@ -310,30 +328,32 @@ fn search_kubeadm(seen: &Seen<'_>, text: &str) -> Matches {
     matches
 }
 
+fn has_run_kubeadm_since(node: &NodeState, since: Stamp) -> bool {
+    node.kubeadm
+        .iter()
+        .any(|run| run.ended.is_none_or(|ended| ended >= since))
+}
+
 /// Searches a component's logs in all nodes that have it.
-async fn search_nodes(ask: &Ask<'_>, component: &str, text: &str) -> Matches {
-    let Some(cluster) = &ask.world.cluster else {
-        return Matches {
-            unread: vec!["there is no cluster".to_owned()],
-            ..Matches::default()
-        };
+async fn search_nodes(context: &Ask<'_>, component: Component, text: &str) -> Matches {
+    let Some(cluster) = &context.world.cluster else {
+        return Matches::not_searched("there is no cluster");
     };
 
-    let running = ask.seen(|seen| {
-        seen.state
-            .measures
-            .running_before(component, ask.began, MEASURED_WITHIN)
+    let running_at_start = context.seen(|current| {
+        let measures = &current.state.measures;
+        measures.running_before(component.as_str(), context.step_began, MEASURED_WITHIN)
     });
     let nodes = cluster
         .nodes
         .iter()
-        .filter(|node| component == "kubelet" || node.role.has_member());
+        .filter(|node| component == Component::Kubelet || node.role.has_member());
     let searches = nodes.map(async |node| {
         let search = Search {
             component,
             text,
-            from: ask.began.wall,
-            was_running: running.contains(&node.name),
+            from: context.step_began.wall,
+            was_running: running_at_start.contains(&node.name),
         };
         (node.name.clone(), search.run_in(node).await)
     });
@@ -347,7 +367,7 @@ async fn search_nodes(ask: &Ask<'_>, component: &str, text: &str) -> Matches {
         match result {
             Ok(SearchResult::Found) => matches.nodes.push(node),
             Ok(SearchResult::NotFound | SearchResult::NeverRan) => {}
-            Err(why) => matches.unread.push(format!("{node}: {why}")),
+            Err(error) => matches.unread.push(format!("{node}: {error}")),
         }
     }
     matches
@@ -356,106 +376,102 @@ async fn search_nodes(ask: &Ask<'_>, component: &str, text: &str) -> Matches {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::Topology;
-    use crate::event::{Entry, Event};
-    use crate::expect::Window;
+    use crate::event::Event;
+    use crate::expect::fixture::{apply_event, assert_judgement, strings, with_context};
     use crate::state::ClusterState;
-    use crate::sys::clock::Stamp;
-    use crate::workflow::ClusterSpec;
+    use crate::sys::time_range::TimeRange;
 
-    fn log(text: &str, nodes: &[&str], unread: &[&str]) -> Evidence {
-        let own = |all: &[&str]| all.iter().map(|node| (*node).to_owned()).collect();
-        Evidence::Log {
-            component: "etcd".into(),
-            text: text.into(),
-            nodes: own(nodes),
-            unread: own(unread),
+    fn search_of_etcd(text: &str, nodes: &[&str], unread: &[&str]) -> Evidence {
+        let matches = Matches {
+            nodes: strings(nodes),
+            unread: strings(unread),
             never_ran: false,
+        };
+        matches.into_evidence(Component::Etcd, text)
+    }
+
+    fn patterns(some: &[&str], none: &[&str]) -> LogPatterns {
+        LogPatterns {
+            some: strings(some),
+            none: strings(none),
         }
     }
 
     #[test]
-    fn some_and_none_are_opposites_and_what_was_not_read_decides_neither() {
-        let judged = |nodes: &[&str], unread: &[&str]| {
-            let judge = |texts| verdict("etcd", &texts, &[log("panic", nodes, unread)]).verdict;
-            let some = judge(Texts {
-                some: vec!["panic".into()],
-                none: vec![],
-            });
+    fn some_and_none_are_opposites_and_an_unread_log_decides_neither() {
+        for (found_on, unread, of_some, of_none) in [
+            (&["cp-2"][..], &[][..], Verdict::Pass, Verdict::Fail),
+            (&[], &[], Verdict::Fail, Verdict::Pass),
             (
-                some,
-                judge(Texts {
-                    some: vec![],
-                    none: vec!["panic".into()],
-                }),
-            )
-        };
-        assert_eq!(judged(&["cp-2"], &[]), (Verdict::Pass, Verdict::Fail));
-        assert_eq!(judged(&[], &[]), (Verdict::Fail, Verdict::Pass));
-        assert_eq!(
-            judged(&[], &["cp-1: gone"]),
-            (Verdict::Inconclusive, Verdict::Inconclusive)
-        );
-        assert_eq!(
-            judged(&["cp-2"], &["cp-1: gone"]),
-            (Verdict::Pass, Verdict::Fail),
-            "found is found"
-        );
+                &[],
+                &["cp-1: gone"],
+                Verdict::Inconclusive,
+                Verdict::Inconclusive,
+            ),
+            (&["cp-2"], &["cp-1: gone"], Verdict::Pass, Verdict::Fail),
+        ] {
+            let evidence = [search_of_etcd("panic", found_on, unread)];
+
+            let required = patterns(&["panic"], &[]).judge(Component::Etcd, &evidence);
+            let forbidden = patterns(&[], &["panic"]).judge(Component::Etcd, &evidence);
+
+            assert_eq!(required.verdict, of_some, "{evidence:?}");
+            assert_eq!(forbidden.verdict, of_none, "{evidence:?}");
+        }
     }
 
     #[test]
-    fn says_where_and_what_nobody_searched_for_is_inconclusive() {
-        let texts = Texts {
-            some: vec!["a".into()],
-            none: vec!["b".into()],
-        };
-        let judged = verdict("etcd", &texts, &[log("a", &["cp-1"], &[])]);
-        assert_eq!(judged.verdict, Verdict::Inconclusive);
-        assert_eq!(
-            judged.saw,
-            r#""a" on cp-1, "b" on no node, not read: nobody searched"#
+    fn names_the_nodes_and_a_text_without_a_search_is_inconclusive() {
+        let evidence = [search_of_etcd("a", &["cp-1"], &[])];
+        let judgement = patterns(&["a"], &["b"]).judge(Component::Etcd, &evidence);
+
+        assert_judgement(
+            &judgement,
+            Verdict::Inconclusive,
+            r#""a" on cp-1, "b" on no node, not read: nobody searched"#,
         );
-        assert_eq!(judged.wanted, r#""a" somewhere, "b" nowhere"#);
+        assert_eq!(judgement.wanted, r#""a" somewhere, "b" nowhere"#);
+    }
+
+    /// The verdict on `none: [panic]` if kubeadm has printed this many other lines, or has not run.
+    fn judge_kubeadm_output(line_count: Option<usize>) -> Verdict {
+        let mut state = ClusterState::default();
+        let now = Stamp::now();
+
+        if let Some(line_count) = line_count {
+            apply_event(
+                &mut state,
+                1,
+                now,
+                Event::KubeadmStarted {
+                    node: "cp-2".into(),
+                    argv: Vec::new(),
+                },
+            );
+            for _ in 0..line_count {
+                apply_event(
+                    &mut state,
+                    1,
+                    now,
+                    Event::KubeadmLine {
+                        node: "cp-2".into(),
+                        seen: now,
+                        line: "all well".into(),
+                    },
+                );
+            }
+        }
+
+        with_context(&state, TimeRange::new(now, now), &[], |context| {
+            search_kubeadm(context, "panic").judge_forbidden()
+        })
     }
 
     #[test]
     fn output_of_kubeadm_that_is_missing_or_incomplete_proves_nothing() {
-        let judge = |lines: Option<usize>| {
-            let mut state = ClusterState::default();
-            let now = Stamp::now();
-            let started = lines.map(|_| Event::KubeadmStarted {
-                node: "cp-2".into(),
-                argv: Vec::new(),
-            });
-            let line = Event::KubeadmLine {
-                node: "cp-2".into(),
-                seen: now,
-                line: "all well".into(),
-            };
-            for event in started.into_iter().chain(vec![line; lines.unwrap_or(0)]) {
-                state.apply(&Entry {
-                    seq: 1,
-                    at: now,
-                    event,
-                });
-            }
-
-            let topology = Topology::of(&ClusterSpec::default(), None).expect("a cluster");
-            let window = Window { from: now, to: now };
-            let seen = Seen {
-                state: &state,
-                topology: &topology,
-                versions: (None, None),
-                window,
-                ended: now,
-                evidence: &[],
-            };
-            search_kubeadm(&seen, "panic").judge_none()
-        };
-
-        assert_eq!(judge(None), Verdict::NotApplicable);
-        assert_eq!(judge(Some(0)), Verdict::Inconclusive);
-        assert_eq!(judge(Some(4_000)), Verdict::Pass);
-        assert_eq!(judge(Some(4_001)), Verdict::Inconclusive);
+        assert_eq!(judge_kubeadm_output(None), Verdict::NotApplicable);
+        assert_eq!(judge_kubeadm_output(Some(0)), Verdict::Inconclusive);
+        assert_eq!(judge_kubeadm_output(Some(4_000)), Verdict::Pass);
+        assert_eq!(judge_kubeadm_output(Some(4_001)), Verdict::Inconclusive);
     }
 }

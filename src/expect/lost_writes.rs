@@ -4,14 +4,16 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::register::{Writes, Wrong};
-use super::{Ask, Check, Expectation, Seen, final_read};
-use crate::event::{CallEnd, Judgement, Verdict, write_ids};
+use super::register::{ReadAnomaly, RegisterWrites};
+use super::{Ask, Check, Conclusion, Expectation, Seen, final_read};
+use crate::event::{CallEnd, Judgement, Kept, Verdict, write_ids};
+use crate::state::History;
 use crate::workflow::When;
 
-/// Maximum number of lost writes to list and to show as evidence.
-const MOST_NAMED: usize = 5;
-const MOST_SHOWN: usize = 20;
+/// A verdict lists at most this many lost writes.
+const MAX_LISTED_WRITES: usize = 5;
+/// A verdict names at most this many events.
+const MAX_EVIDENCE: usize = 20;
 
 /// Writes that etcd acknowledged and then lost.
 ///
@@ -39,114 +41,178 @@ impl Expectation for LostWrites {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        at.needs_load();
+    fn check(&self, context: &mut Check<'_, '_>) {
+        context.require_load();
     }
 
     fn describe(&self) -> String {
         format!("at most {}", self.max)
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
-        final_read::read(ask).await;
+    async fn gather(&self, context: &Ask<'_>) {
+        final_read::gather(context).await;
     }
 
-    /// Compares what was read with everything that was written in the run.
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let judgement = |verdict, saw: String, evidence| {
-            vec![Judgement {
-                name: "lostWrites".into(),
-                verdict,
-                wanted: self.describe(),
-                saw,
-                evidence,
-            }]
-        };
-        let nobody = Err("nothing was read".to_owned());
-        let kept = match final_read::of(seen).unwrap_or(&nobody) {
-            Ok(kept) => kept,
-            Err(why) => {
-                return judgement(
-                    Verdict::Inconclusive,
-                    format!("could not read from etcd: {why}"),
-                    Vec::new(),
-                );
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        let conclusion = match final_read::find_result(context) {
+            Some(Ok(final_read)) => self.conclude(&context.state.history, final_read),
+            Some(Err(error)) => {
+                Conclusion::inconclusive(format!("could not read from etcd: {error}"))
             }
+            None => Conclusion::inconclusive("could not read from etcd: nothing was read"),
         };
-        let history = &seen.state.history;
-        let (mut all, mut undone, mut lost, mut unread) =
-            (0_usize, 0_usize, Vec::<(String, u64)>::new(), Vec::new());
-        for (before, list) in &history.own {
-            let there = kept.own.get(before).map_or(&[][..], Vec::as_slice);
-            for acked in list.iter().filter(|acked| acked.ended < kept.began) {
-                all += 1;
-                let at = there.partition_point(|(_, to)| *to < acked.n);
-                if there.get(at).is_some_and(|(from, _)| acked.n >= *from) {
+        vec![conclusion.into_judgement("lostWrites", self.describe())]
+    }
+}
+
+impl LostWrites {
+    /// Compares what was read with everything that was written in the run.
+    fn conclude(&self, history: &History, final_read: &Kept) -> Conclusion {
+        let mut tally = WriteTally::default();
+        tally.count_numbered_keys(history, final_read);
+        tally.count_registers(history, final_read);
+
+        let missing_evidence = tally.describe_missing_evidence(history);
+        let verdict = Verdict::of(tally.lost.len() > self.max, missing_evidence.is_empty());
+
+        let mut actual = tally.describe();
+        if !missing_evidence.is_empty() {
+            actual = format!("{actual}; {}", missing_evidence.join(", "));
+        }
+
+        let evidence = tally
+            .lost
+            .iter()
+            .take(MAX_EVIDENCE)
+            .map(|write| write.seq)
+            .collect();
+        Conclusion::new(verdict, actual).with_evidence(evidence)
+    }
+}
+
+struct LostWrite {
+    description: String,
+    seq: u64,
+}
+
+/// What has become of the acknowledged writes.
+#[derive(Default)]
+struct WriteTally {
+    /// Of a register, only the last write counts.
+    acknowledged: usize,
+    lost: Vec<LostWrite>,
+    /// Writes that came after a backup, and are gone because it was restored.
+    undone_by_restore: usize,
+    unread_registers: Vec<String>,
+}
+
+impl WriteTally {
+    /// Counts the keys that are written once: a client's prefix, and a number.
+    fn count_numbered_keys(&mut self, history: &History, final_read: &Kept) {
+        for (prefix, writes) in &history.own {
+            let stored_numbers = final_read
+                .own
+                .get(prefix)
+                .map(Vec::as_slice)
+                .unwrap_or_default();
+
+            for write in writes.iter().filter(|write| write.ended < final_read.began) {
+                self.acknowledged += 1;
+                if ranges_contain(stored_numbers, write.n) {
                     continue;
                 }
-                if history.is_undone(acked.ended) {
-                    undone += 1;
+
+                if history.is_undone(write.ended) {
+                    self.undone_by_restore += 1;
                 } else {
-                    lost.push((format!("{before}{}", acked.n), acked.seq));
+                    self.lost.push(LostWrite {
+                        description: format!("{prefix}{}", write.n),
+                        seq: write.seq,
+                    });
                 }
             }
         }
+    }
+
+    /// Counts the keys that are overwritten again and again.
+    fn count_registers(&mut self, history: &History, final_read: &Kept) {
         for (key, register) in &history.registers {
-            let Some(read) = kept.registers.iter().find(|read| read.key == *key) else {
-                // the keys that are written through the API server are not read from etcd
-                unread.extend(write_ids::is_register(key).then(|| key.clone()));
+            let Some(read) = final_read.registers.iter().find(|read| read.key == *key) else {
+                // The keys that are written through the API server are not read from etcd.
+                if write_ids::is_register(key) {
+                    self.unread_registers.push(key.clone());
+                }
                 continue;
             };
-            all += 1;
+
+            self.acknowledged += 1;
             if read.end != CallEnd::Ok {
-                unread.push(key.clone());
+                self.unread_registers.push(key.clone());
                 continue;
             }
-            match Writes::of(register).wrong(history, key, read.value, read.began) {
-                Some(Wrong::Superseded { by, seq }) => lost.push((format!("{by} in {key}"), seq)),
-                Some(Wrong::Unwritten) | None => {}
+
+            let anomaly =
+                RegisterWrites::new(history, key, register).check_read(read.value, read.began);
+            if let Some(ReadAnomaly::MissedWrite { value, seq }) = anomaly {
+                self.lost.push(LostWrite {
+                    description: format!("{value} in {key}"),
+                    seq,
+                });
             }
         }
-        let mut saw = format!("{} of {all} acknowledged writes are gone", lost.len());
-        let named: Vec<&str> = lost
-            .iter()
-            .take(MOST_NAMED)
-            .map(|(name, _)| name.as_str())
-            .collect();
-        if !named.is_empty() {
-            let more = lost.len().saturating_sub(MOST_NAMED);
-            let more = if more > 0 {
-                format!(" and {more} more")
-            } else {
-                String::new()
-            };
-            saw = format!("{saw}: {}{more}", named.join(", "));
+    }
+
+    fn describe(&self) -> String {
+        let mut text = format!(
+            "{} of {} acknowledged writes are gone",
+            self.lost.len(),
+            self.acknowledged
+        );
+
+        if !self.lost.is_empty() {
+            let listed: Vec<&str> = self
+                .lost
+                .iter()
+                .take(MAX_LISTED_WRITES)
+                .map(|write| write.description.as_str())
+                .collect();
+            text = format!("{text}: {}", listed.join(", "));
         }
-        if undone > 0 {
-            saw = format!(
-                "{saw}; in addition, the restore has undone {undone} that came after the backup"
+        if self.lost.len() > MAX_LISTED_WRITES {
+            text = format!("{text} and {} more", self.lost.len() - MAX_LISTED_WRITES);
+        }
+        if self.undone_by_restore > 0 {
+            text = format!(
+                "{text}; in addition, the restore has undone {} that came after the backup",
+                self.undone_by_restore
             );
         }
-        let mut doubts = Vec::new();
-        if all == 0 {
-            doubts.push("no write was acknowledged".to_owned());
+        text
+    }
+
+    /// The reasons why the count does not prove that no other write was lost.
+    fn describe_missing_evidence(&self, history: &History) -> Vec<String> {
+        let mut reasons = Vec::new();
+        if self.acknowledged == 0 {
+            reasons.push("no write was acknowledged".to_owned());
         }
         if history.own_forgotten > 0 {
-            doubts.push(format!("{} more were not recorded", history.own_forgotten));
+            reasons.push(format!("{} more were not recorded", history.own_forgotten));
         }
-        if !unread.is_empty() {
-            doubts.push(format!("{} could not be read", unread.join(", ")));
+        if !self.unread_registers.is_empty() {
+            reasons.push(format!(
+                "{} could not be read",
+                self.unread_registers.join(", ")
+            ));
         }
-        let verdict = Verdict::of(lost.len() > self.max, doubts.is_empty());
-        if !doubts.is_empty() {
-            saw = format!("{saw}; {}", doubts.join(", "));
-        }
-        judgement(
-            verdict,
-            saw,
-            lost.iter().take(MOST_SHOWN).map(|(_, seq)| *seq).collect(),
-        )
+        reasons
     }
+}
+
+/// Whether a number is in one of these sorted, inclusive ranges.
+fn ranges_contain(ranges: &[(u64, u64)], number: u64) -> bool {
+    let index = ranges.partition_point(|(_, last)| *last < number);
+    ranges.get(index).is_some_and(|(first, _)| number >= *first)
 }
 
 #[cfg(test)]
@@ -154,191 +220,177 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::event::{ClientCall, Entry, Event, Evidence, Kept, Op, Work};
-    use crate::expect::registry::test;
+    use crate::event::{ClientCall, Event, Evidence, Op, Work};
+    use crate::expect::fixture::{apply_event, assert_judgement, at_ms, between_ms, judge_first};
     use crate::state::ClusterState;
-    use crate::sys::clock::Stamp;
 
-    fn at(ms: u64) -> Stamp {
-        Stamp {
-            mono: ms * 1_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
+    const LAST_VALUE: Option<u64> = Some(10_001);
 
-    fn call(op: Op, key: &str, value: Option<u64>, ms: u64, end: CallEnd) -> ClientCall {
-        let (client, node) = ("writer cp-1".to_owned(), "cp-1".to_owned());
+    fn call(op: Op, key: &str, value: Option<u64>, ms: u64) -> ClientCall {
         ClientCall {
-            client,
-            node,
+            client: "writer cp-1".into(),
+            node: "cp-1".into(),
             op,
             key: key.to_owned(),
             value,
-            began: at(ms),
-            ended: at(ms + 5),
-            end,
+            began: at_ms(ms),
+            ended: at_ms(ms + 5),
+            end: CallEnd::Ok,
             revision: ms,
         }
     }
 
-    /// Writes 1 to 9 of the writer's own keys, one with an unknown result, and two of a register.
-    fn record() -> ClusterState {
-        let mut record = ClusterState::default();
-        let unknown = || CallEnd::Unknown { why: "late".into() };
-        for n in 1..10 {
-            let end = if n == 6 { unknown() } else { CallEnd::Ok };
-            record.history.called(
-                n,
-                &call(Op::Write, &format!("own/cp-1/{n}"), Some(n), n * 100, end),
+    /// Writes of the numbered keys 1 to 9, the sixth with an unknown result, and two writes of a register.
+    fn state_with_writes() -> ClusterState {
+        let mut state = ClusterState::default();
+        for number in 1..10 {
+            let mut write = call(
+                Op::Write,
+                &format!("own/cp-1/{number}"),
+                Some(number),
+                number * 100,
             );
+            if number == 6 {
+                write.end = CallEnd::Unknown { why: "late".into() };
+            }
+            state.history.called(number, &write);
         }
-        record.history.called(
-            20,
-            &call(Op::Write, "register/0", Some(5_001), 500, CallEnd::Ok),
-        );
-        record.history.called(
-            21,
-            &call(Op::Write, "register/0", Some(10_001), 600, CallEnd::Ok),
-        );
-        record
+
+        state
+            .history
+            .called(20, &call(Op::Write, "register/0", Some(5_001), 500));
+        state
+            .history
+            .called(21, &call(Op::Write, "register/0", LAST_VALUE, 600));
+        state
     }
 
-    fn kept(own: &[(u64, u64)], register: Option<u64>) -> Kept {
-        let registers = vec![call(Op::Read, "register/0", register, 2_000, CallEnd::Ok)];
+    fn stored(numbers: &[(u64, u64)], register: Option<u64>) -> Kept {
         Kept {
-            began: at(1_900),
-            own: [("own/cp-1/".to_owned(), own.to_vec())].into(),
-            registers,
+            began: at_ms(1_900),
+            own: [("own/cp-1/".to_owned(), numbers.to_vec())].into(),
+            registers: vec![call(Op::Read, "register/0", register, 2_000)],
         }
     }
 
-    fn judged_by(record: &ClusterState, kept: Result<Kept, String>) -> (Verdict, String, Vec<u64>) {
-        let wanted = LostWrites { max: 0, when: None };
-        let judgement = test::judge_with(
-            &wanted,
-            record,
-            (at(0), at(2_000)),
-            &[Evidence::Kept { kept }],
+    fn judge_result(state: &ClusterState, result: Result<Kept, String>) -> Judgement {
+        let expected = LostWrites { max: 0, when: None };
+        judge_first(
+            &expected,
+            state,
+            between_ms(0, 2_000),
+            &[Evidence::Kept { kept: result }],
         )
-        .remove(0);
-        (judgement.verdict, judgement.saw, judgement.evidence)
     }
 
-    fn judged(record: &ClusterState, kept: &Kept) -> (Verdict, String, Vec<u64>) {
-        judged_by(record, Ok(kept.clone()))
+    fn judge(state: &ClusterState, final_read: &Kept) -> Judgement {
+        judge_result(state, Ok(final_read.clone()))
     }
 
     #[test]
-    fn what_was_acknowledged_is_there_and_what_was_not_need_not_be() {
-        let whole = kept(&[(1, 9)], Some(10_001));
-        assert_eq!(
-            judged(&record(), &whole),
-            (
-                Verdict::Pass,
-                "0 of 9 acknowledged writes are gone".into(),
-                vec![]
-            )
-        );
-        assert_eq!(
-            judged(&record(), &kept(&[(1, 5), (7, 9)], Some(10_001))).0,
+    fn only_writes_that_were_acknowledged_before_the_read_must_be_stored() {
+        let state = state_with_writes();
+
+        let complete = judge(&state, &stored(&[(1, 9)], LAST_VALUE));
+        assert_judgement(
+            &complete,
             Verdict::Pass,
-            "nobody knows of the sixth"
+            "0 of 9 acknowledged writes are gone",
         );
-        let (verdict, saw, evidence) = judged(&record(), &kept(&[(1, 3), (5, 9)], Some(10_001)));
-        assert_eq!((verdict, evidence), (Verdict::Fail, vec![4]));
-        assert_eq!(saw, "1 of 9 acknowledged writes are gone: own/cp-1/4");
+        assert!(complete.evidence.is_empty());
+
+        let without_sixth = judge(&state, &stored(&[(1, 5), (7, 9)], LAST_VALUE));
         assert_eq!(
-            judged(
-                &record(),
-                &Kept {
-                    began: at(450),
-                    ..kept(&[(1, 3)], Some(10_001))
-                }
-            )
-            .0,
-            Verdict::Fail
-        );
-        assert_eq!(
-            judged(
-                &record(),
-                &Kept {
-                    began: at(405),
-                    ..kept(&[(1, 3)], Some(10_001))
-                }
-            )
-            .0,
+            without_sixth.verdict,
             Verdict::Pass,
-            "read before its end"
+            "the sixth was not acknowledged"
+        );
+
+        let without_fourth = judge(&state, &stored(&[(1, 3), (5, 9)], LAST_VALUE));
+        assert_judgement(
+            &without_fourth,
+            Verdict::Fail,
+            "1 of 9 acknowledged writes are gone: own/cp-1/4",
+        );
+        assert_eq!(without_fourth.evidence, [4]);
+
+        let mut early_read = stored(&[(1, 3)], LAST_VALUE);
+        early_read.began = at_ms(450);
+        assert_eq!(judge(&state, &early_read).verdict, Verdict::Fail);
+        early_read.began = at_ms(405);
+        assert_eq!(
+            judge(&state, &early_read).verdict,
+            Verdict::Pass,
+            "read before the end of the fourth"
         );
     }
 
     #[test]
     fn writes_after_the_backup_of_a_restore_are_not_lost() {
-        let entry = |ms, event| Entry {
-            seq: ms,
-            at: at(ms),
-            event,
-        };
-        let mut record = record();
+        let mut state = state_with_writes();
         let backup = Event::Worked {
             work: Work::Backup,
             on: "c".into(),
-            began: at(700),
+            began: at_ms(700),
             took: Duration::ZERO,
         };
-        record.apply(&entry(710, backup));
-        record.apply(&entry(1_000, Event::Restored {}));
-        let (verdict, saw, _) = judged(&record, &kept(&[(1, 5)], Some(5_001)));
-        assert_eq!(
-            (verdict, &*saw),
-            (
-                Verdict::Pass,
-                "0 of 9 acknowledged writes are gone; in addition, the restore has undone 3 that came after the backup"
-            )
+        apply_event(&mut state, 710, at_ms(710), backup);
+        apply_event(&mut state, 1_000, at_ms(1_000), Event::Restored {});
+
+        assert_judgement(
+            &judge(&state, &stored(&[(1, 5)], Some(5_001))),
+            Verdict::Pass,
+            "0 of 9 acknowledged writes are gone; in addition, the restore has undone 3 that came after the backup",
         );
         assert_eq!(
-            judged(&record, &kept(&[(1, 4)], None)).0,
+            judge(&state, &stored(&[(1, 4)], None)).verdict,
             Verdict::Fail,
             "the backup should have had the fifth"
         );
     }
 
     #[test]
-    fn a_register_holds_what_nothing_has_overwritten() {
+    fn a_register_must_hold_its_last_value() {
         for (value, verdict) in [
-            (Some(10_001), Verdict::Pass),
+            (LAST_VALUE, Verdict::Pass),
             (Some(5_001), Verdict::Fail),
             (None, Verdict::Fail),
         ] {
-            let (judged, saw, _) = judged(&record(), &kept(&[(1, 9)], value));
-            assert_eq!(judged, verdict, "{saw}");
+            let judgement = judge(&state_with_writes(), &stored(&[(1, 9)], value));
+            assert_eq!(judgement.verdict, verdict, "{}", judgement.saw);
         }
     }
 
     #[test]
     fn one_more_acknowledgement_in_a_history_is_noticed() {
-        let there = kept(&[(1, 5), (7, 9)], Some(10_001));
-        let mut altered = record();
-        assert_eq!(judged(&altered, &there).0, Verdict::Pass);
-        altered
+        let without_sixth = stored(&[(1, 5), (7, 9)], LAST_VALUE);
+        let mut state = state_with_writes();
+        assert_eq!(judge(&state, &without_sixth).verdict, Verdict::Pass);
+
+        state
             .history
-            .called(6, &call(Op::Write, "own/cp-1/6", Some(6), 600, CallEnd::Ok));
-        assert_eq!(judged(&altered, &there).0, Verdict::Fail);
+            .called(6, &call(Op::Write, "own/cp-1/6", Some(6), 600));
+        assert_eq!(judge(&state, &without_sixth).verdict, Verdict::Fail);
     }
 
     #[test]
-    fn what_could_not_be_read_is_not_passed() {
+    fn is_inconclusive_without_writes_or_if_reading_fails() {
+        let state = state_with_writes();
         assert_eq!(
-            judged_by(&record(), Err("no voter".to_owned())).0,
+            judge_result(&state, Err("no voter".to_owned())).verdict,
             Verdict::Inconclusive
         );
         assert_eq!(
-            judged(&ClusterState::default(), &kept(&[], None)).0,
+            judge(&ClusterState::default(), &stored(&[], None)).verdict,
             Verdict::Inconclusive,
             "nothing was written"
         );
-        let mut unread = kept(&[(1, 9)], None);
-        unread.registers[0].end = CallEnd::Failed { why: "late".into() };
-        assert_eq!(judged(&record(), &unread).0, Verdict::Inconclusive);
+
+        let mut unread_register = stored(&[(1, 9)], None);
+        unread_register.registers[0].end = CallEnd::Failed { why: "late".into() };
+        assert_eq!(
+            judge(&state, &unread_register).verdict,
+            Verdict::Inconclusive
+        );
     }
 }

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Ask, Check, Expectation, SETTLE, Seen};
+use super::{Ask, Check, Conclusion, Expectation, SETTLE_TIMEOUT, Seen};
 use crate::event::{Evidence, Judgement, Member, Verdict, describe_members};
 use crate::workflow::{Compare, Span, When};
 
@@ -40,8 +40,7 @@ pub struct Members {
 }
 
 impl Members {
-    /// The expected numbers, by key.
-    fn counts(&self) -> [(&'static str, Option<Compare<usize>>); 3] {
+    fn counts_by_key(&self) -> [(&'static str, Option<Compare<usize>>); 3] {
         [
             ("voters", self.voters),
             ("learners", self.learners),
@@ -49,42 +48,53 @@ impl Members {
         ]
     }
 
-    /// Judges a list, or the reason why it is missing.
-    fn verdict(&self, seen: Result<&Vec<Member>, &String>) -> Judgement {
-        let judgement = |verdict, saw| Judgement {
-            name: "members".into(),
-            verdict,
-            wanted: self.describe(),
-            saw,
-            evidence: Vec::new(),
+    fn judge_list(&self, members: &[Member]) -> Conclusion {
+        if members.is_empty() {
+            return Conclusion::inconclusive("the list lacks even the member that answered");
+        }
+
+        let voters = members.iter().filter(|member| !member.learner).count();
+        let learners = members.len() - voters;
+        let started = members.iter().filter(|member| member.started()).count();
+
+        let is_as_expected = self.voters.is_none_or(|bounds| bounds.holds(voters))
+            && self.learners.is_none_or(|bounds| bounds.holds(learners))
+            && self.started.is_none_or(|bounds| bounds.holds(started))
+            && self.matches_names(members);
+
+        let list = describe_members(members);
+        Conclusion::pass_if(
+            is_as_expected,
+            format!("voters {voters}, learners {learners}, started {started}: {list}"),
+        )
+    }
+
+    fn is_met_by(&self, members: &[Member]) -> bool {
+        self.judge_list(members).verdict == Verdict::Pass
+    }
+
+    fn matches_names(&self, members: &[Member]) -> bool {
+        let Some(names) = &self.names else {
+            return true;
         };
-        let list = match seen {
-            Ok(list) if list.is_empty() => {
-                return judgement(
-                    Verdict::Inconclusive,
-                    "the list lacks even the member that answered".into(),
-                );
-            }
-            Ok(list) => list,
-            Err(why) => {
-                return judgement(Verdict::Inconclusive, format!("no voter answered: {why}"));
-            }
-        };
-        let voters = list.iter().filter(|m| !m.learner).count();
-        let learners = list.len() - voters;
-        let started = list.iter().filter(|m| m.started()).count();
-        let names: BTreeSet<&str> = list.iter().map(|m| m.name.as_str()).collect();
-        let mut counts = self.counts().into_iter().zip([voters, learners, started]);
-        let holds =
-            counts.all(|((_, wanted), seen)| wanted.is_none_or(|wanted| wanted.holds(seen)))
-                && self.names.as_ref().is_none_or(|all| {
-                    all.iter().map(String::as_str).collect::<BTreeSet<_>>() == names
-                });
-        let saw = format!(
-            "voters {voters}, learners {learners}, started {started}: {}",
-            describe_members(list)
-        );
-        judgement(if holds { Verdict::Pass } else { Verdict::Fail }, saw)
+
+        let expected: BTreeSet<&String> = names.iter().collect();
+        let actual: BTreeSet<&String> = members.iter().map(|member| &member.name).collect();
+        expected == actual
+    }
+
+    /// Judges the first member list. Later ones are about the residues of failed joins.
+    fn conclude(&self, evidence: &[Evidence]) -> Conclusion {
+        let first_list = evidence.iter().find_map(|evidence| match evidence {
+            Evidence::Members { members } => Some(members),
+            _ => None,
+        });
+
+        match first_list {
+            Some(Ok(members)) => self.judge_list(members),
+            Some(Err(error)) => Conclusion::inconclusive(format!("no voter answered: {error}")),
+            None => Conclusion::inconclusive("no voter answered: nobody asked"),
+        }
     }
 }
 
@@ -94,52 +104,57 @@ impl Expectation for Members {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        if self.describe().is_empty() {
-            at.wrong_with(
+    fn check(&self, context: &mut Check<'_, '_>) {
+        let has_count = self
+            .counts_by_key()
+            .iter()
+            .any(|(_, count)| count.is_some());
+        if !has_count && self.names.is_none() {
+            context.report_with_help(
                 "`members` expects nothing",
                 "add voters, learners, started or names",
             );
         }
-        for (key, count) in self.counts() {
-            at.bounds(key, count);
+
+        for (key, count) in self.counts_by_key() {
+            context.check_bounds(key, count);
         }
     }
 
     fn describe(&self) -> String {
-        let counts = self
-            .counts()
-            .into_iter()
-            .filter_map(|(key, count)| Some(format!("{key} {}", count?)));
-        let names = self
-            .names
-            .as_ref()
-            .map(|names| format!("names {}", names.join(" ")));
-        counts.chain(names).collect::<Vec<_>>().join(", ")
+        let mut parts = Vec::new();
+        for (key, count) in self.counts_by_key() {
+            if let Some(count) = count {
+                parts.push(format!("{key} {count}"));
+            }
+        }
+        if let Some(names) = &self.names {
+            parts.push(format!("names {}", names.join(" ")));
+        }
+        parts.join(", ")
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
-        let limit = self.within.map_or(SETTLE, |within| within.0);
-        let members = ask
-            .until(
-                limit,
-                async || ask.members().await,
-                |seen| self.verdict(seen.as_ref()).verdict == Verdict::Pass,
+    async fn gather(&self, context: &Ask<'_>) {
+        let timeout = self.within.map_or(SETTLE_TIMEOUT, |within| within.0);
+
+        let last_answer = context
+            .sample_until(
+                timeout,
+                async || context.query_members().await,
+                |answer| answer.as_ref().is_ok_and(|members| self.is_met_by(members)),
             )
             .await;
-        ask.publish(Evidence::Members { members });
+
+        context.publish(Evidence::Members {
+            members: last_answer.map_err(|error| error.to_string()),
+        });
     }
 
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        // later lists are about the remains of failed joins
-        let list = seen.evidence.iter().find_map(|evidence| {
-            if let Evidence::Members { members } = evidence {
-                Some(members)
-            } else {
-                None
-            }
-        });
-        vec![self.verdict(list.unwrap_or(&Err("nobody asked".to_owned())).as_ref())]
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        vec![
+            self.conclude(context.evidence)
+                .into_judgement("members", self.describe()),
+        ]
     }
 }
 
@@ -147,81 +162,67 @@ impl Expectation for Members {
 mod tests {
     use super::*;
     use crate::event::MemberId;
+    use crate::expect::fixture::{strings, voter};
 
-    #[expect(clippy::unnecessary_wraps, reason = "as the field has it")]
-    fn is(count: usize) -> Option<Compare<usize>> {
-        Some(Compare::just(count))
-    }
-
-    fn list() -> Vec<Member> {
-        let member = |id, name: &str, learner| Member {
-            id: MemberId(id),
-            name: name.into(),
-            peer_urls: vec![],
-            learner,
+    /// Judges two voters and a learner that has not started.
+    fn judge(expected: &Members) -> Conclusion {
+        let learner = Member {
+            id: MemberId(3),
+            learner: true,
+            ..Member::default()
         };
-        vec![
-            member(1, "cp-1", false),
-            member(2, "cp-2", false),
-            member(3, "", true),
-        ]
+        expected.judge_list(&[voter(1), voter(2), learner])
     }
 
-    fn verdict(wanted: &Members) -> Verdict {
-        wanted.verdict(Ok(&list())).verdict
-    }
-
-    #[test]
-    fn each_part_can_hold_and_break() {
-        let all = Members {
-            voters: is(2),
-            learners: is(1),
-            started: is(2),
-            ..Members::default()
-        };
-        assert_eq!(verdict(&all), Verdict::Pass);
-        assert_eq!(
-            verdict(&Members {
-                voters: is(3),
-                ..all.clone()
-            }),
-            Verdict::Fail
-        );
-        assert_eq!(
-            verdict(&Members {
-                learners: is(0),
-                ..all.clone()
-            }),
-            Verdict::Fail
-        );
-        assert_eq!(
-            verdict(&Members {
-                started: is(3),
-                ..all.clone()
-            }),
-            Verdict::Fail
-        );
-        let names = |names: &[&str]| Members {
-            names: Some(names.iter().map(|n| (*n).to_owned()).collect()),
-            ..Members::default()
-        };
-        assert_eq!(verdict(&names(&["cp-2", "cp-1", ""])), Verdict::Pass);
-        assert_eq!(verdict(&names(&["cp-1", "cp-2"])), Verdict::Fail);
-    }
-
-    #[test]
-    fn says_who_is_there_and_not_seen_is_not_passed() {
-        let judged = Members {
-            voters: is(9),
+    fn expect_counts(voters: usize, learners: usize, started: usize) -> Members {
+        Members {
+            voters: Some(Compare::just(voters)),
+            learners: Some(Compare::just(learners)),
+            started: Some(Compare::just(started)),
             ..Members::default()
         }
-        .verdict(Ok(&list()));
+    }
+
+    fn expect_names(names: &[&str]) -> Members {
+        Members {
+            names: Some(strings(names)),
+            ..Members::default()
+        }
+    }
+
+    #[test]
+    fn each_count_and_the_names_can_fail() {
+        assert_eq!(judge(&expect_counts(2, 1, 2)).verdict, Verdict::Pass);
+        assert_eq!(judge(&expect_counts(3, 1, 2)).verdict, Verdict::Fail);
+        assert_eq!(judge(&expect_counts(2, 0, 2)).verdict, Verdict::Fail);
+        assert_eq!(judge(&expect_counts(2, 1, 3)).verdict, Verdict::Fail);
+
         assert_eq!(
-            judged.saw,
-            "voters 2, learners 1, started 2: cp-1 (voter), cp-2 (voter), 3 (learner, not started)"
+            judge(&expect_names(&["cp-2", "cp-1", ""])).verdict,
+            Verdict::Pass
         );
         assert_eq!(
-            Members::default().verdict(Err(&"down".to_owned())).verdict,
+            judge(&expect_names(&["cp-1", "cp-2"])).verdict,
+            Verdict::Fail
+        );
+    }
+
+    #[test]
+    fn lists_the_members_and_is_inconclusive_without_an_answer() {
+        let nine_voters = Members {
+            voters: Some(Compare::just(9)),
+            ..Members::default()
+        };
+        assert_eq!(
+            judge(&nine_voters).actual,
+            "voters 2, learners 1, started 2: cp-1 (voter), cp-2 (voter), 3 (learner, not started)"
+        );
+
+        let no_answer = Evidence::Members {
+            members: Err("down".to_owned()),
+        };
+        assert_eq!(
+            Members::default().conclude(&[no_answer]).verdict,
             Verdict::Inconclusive
         );
     }

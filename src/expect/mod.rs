@@ -1,11 +1,15 @@
 //! Expectations: conditions that a task checks after its step. One file each, and one line in the table below.
 //!
-//! `invariant/` contains what must always hold.
+//! What must always hold is in [`crate::invariant`].
 
 mod calls;
 mod check;
+mod component;
+mod conclusion;
 mod failure;
 mod final_read;
+#[cfg(test)]
+mod fixture;
 mod gather_context;
 mod join_output;
 mod join_results;
@@ -23,13 +27,11 @@ mod oracle;
 mod order;
 mod progress;
 mod promotion;
-mod quorum;
 mod register;
 mod registry;
 mod resources;
 mod stale_reads;
 mod time;
-mod unmeasured;
 mod write_gap;
 
 pub(crate) use check::{Check, StepKind};
@@ -37,13 +39,16 @@ pub use failure::{Assessment, FailedPart, Failure};
 pub(crate) use gather_context::Ask;
 pub use join_results::{Residues, advice};
 pub use joins::Joins;
-pub use judge_context::{Over, Seen, Window};
+pub use judge_context::{Seen, Window};
 pub use known_bad::{Affected, Build, Builds, FailedTask, KnownBad};
 pub(crate) use known_bad::{BESIDES_KNOWN_BUG, KNOWN_BAD};
 pub use members::Members;
 pub use nodes::NodesReady;
 
-use gather_context::{READY, SETTLE};
+use component::Component;
+use conclusion::Conclusion;
+use gather_context::{READY_TIMEOUT, SETTLE_TIMEOUT};
+use judge_context::TimeScope;
 use registry::Expectation;
 
 registry::expectations! {
@@ -52,7 +57,7 @@ registry::expectations! {
     "nodes" nodes::NodesReady,
     "joins" joins::Joins,
     "leader" leader::Leader,
-    "order" order::Moments,
+    "order" order::ExpectedOrder,
     "resources" resources::Resources,
     "time" time::Time,
     "logs" logs::Logs,

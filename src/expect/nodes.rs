@@ -6,8 +6,8 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::{Ask, Check, Expectation, READY, Seen};
-use crate::event::{Evidence, Judgement, Readiness, Verdict, Work};
+use super::{Ask, Check, Conclusion, Expectation, READY_TIMEOUT, Seen};
+use crate::event::{Evidence, Judgement, Readiness, Work};
 use crate::sys::clock::{Stamp, human};
 use crate::workflow::{Compare, Span, When};
 
@@ -33,8 +33,26 @@ pub struct NodesReady {
 }
 
 impl NodesReady {
-    fn limit(&self) -> Duration {
-        self.within.map_or(READY, |within| within.0)
+    fn timeout(&self) -> Duration {
+        self.within.map_or(READY_TIMEOUT, |within| within.0)
+    }
+
+    fn is_met_by(&self, nodes: &Readiness) -> bool {
+        self.ready.holds(nodes.ready.len())
+    }
+
+    fn judge_readiness(&self, nodes: &Readiness, waited: Duration) -> Conclusion {
+        let count = nodes.ready.len();
+        if self.is_met_by(nodes) {
+            Conclusion::pass(format!("{count} Ready after {}", human(waited)))
+        } else if nodes.waiting.is_empty() {
+            Conclusion::fail(format!("{count} Ready, and no other node is registered"))
+        } else {
+            Conclusion::fail(format!(
+                "{count} Ready; not Ready: {}",
+                nodes.waiting.join(", ")
+            ))
+        }
     }
 }
 
@@ -44,126 +62,103 @@ impl Expectation for NodesReady {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        if at.nodes.is_etcd_alone() {
-            at.wrong("there are no Node objects, because this cluster has only etcd");
+    fn check(&self, context: &mut Check<'_, '_>) {
+        if context.nodes.is_etcd_alone() {
+            context.report("there are no Node objects, because this cluster has only etcd");
         }
-        at.bounds("ready", Some(self.ready));
+        context.check_bounds("ready", Some(self.ready));
     }
 
     fn describe(&self) -> String {
-        format!("{} Ready within {}", self.ready, human(self.limit()))
+        format!("{} Ready within {}", self.ready, human(self.timeout()))
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
+    async fn gather(&self, context: &Ask<'_>) {
         let began = Stamp::now();
-        let sample = async || (ask.ready_nodes().await, Stamp::now().since(began));
-        let passes = |nodes: &Result<Readiness, String>| {
-            nodes
-                .as_ref()
-                .is_ok_and(|nodes| self.ready.holds(nodes.ready.len()))
-        };
-        let (nodes, after) = ask
-            .until(self.limit(), sample, |(nodes, _)| passes(nodes))
+        let (answer, waited) = context
+            .sample_until(
+                self.timeout(),
+                async || {
+                    let answer = context.query_readiness().await;
+                    (answer, Stamp::now().since(began))
+                },
+                |(answer, _)| answer.as_ref().is_ok_and(|nodes| self.is_met_by(nodes)),
+            )
             .await;
-        if passes(&nodes) {
-            ask.worked(Work::Ready);
+
+        if answer.as_ref().is_ok_and(|nodes| self.is_met_by(nodes)) {
+            context.publish_work(Work::Ready);
         }
-        ask.publish(Evidence::Nodes { nodes, after });
+        context.publish(Evidence::Nodes {
+            nodes: answer,
+            after: waited,
+        });
     }
 
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let nodes = seen.last(|evidence| {
-            if let Evidence::Nodes { nodes, after } = evidence {
-                Some((nodes, *after))
-            } else {
-                None
-            }
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        let last_answer = context.last_evidence(|evidence| match evidence {
+            Evidence::Nodes { nodes, after } => Some((nodes, *after)),
+            _ => None,
         });
-        let nobody = Err("nobody asked".to_owned());
-        let (nodes, after) = nodes.unwrap_or((&nobody, Duration::ZERO));
-        let (verdict, saw) = match nodes {
-            Err(why) => (Verdict::Inconclusive, format!("no list of nodes: {why}")),
-            Ok(list) if self.ready.holds(list.ready.len()) => (
-                Verdict::Pass,
-                format!("{} Ready after {}", list.ready.len(), human(after)),
-            ),
-            Ok(list) if list.waiting.is_empty() => (
-                Verdict::Fail,
-                format!(
-                    "{} Ready, and no other node is registered",
-                    list.ready.len()
-                ),
-            ),
-            Ok(list) => (
-                Verdict::Fail,
-                format!(
-                    "{} Ready; not Ready: {}",
-                    list.ready.len(),
-                    list.waiting.join(", ")
-                ),
-            ),
+
+        let conclusion = match last_answer {
+            Some((Ok(nodes), waited)) => self.judge_readiness(nodes, waited),
+            Some((Err(error), _)) => Conclusion::inconclusive(format!("no list of nodes: {error}")),
+            None => Conclusion::inconclusive("no list of nodes: nobody asked"),
         };
-        vec![Judgement {
-            name: "nodes".into(),
-            verdict,
-            wanted: self.describe(),
-            saw,
-            evidence: Vec::new(),
-        }]
+        vec![conclusion.into_judgement("nodes", self.describe())]
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::expect::registry::test;
+    use crate::event::Verdict;
+    use crate::expect::fixture::{assert_judgement, judge_first, strings};
     use crate::state::ClusterState;
+    use crate::sys::time_range::TimeRange;
 
-    #[test]
-    fn counts_exactly_and_does_not_pass_what_was_not_seen() {
-        let wanted = NodesReady {
+    /// Judges `ready: 1`.
+    fn judge_answer(nodes: Result<Readiness, String>) -> Judgement {
+        let expected = NodesReady {
             ready: Compare::just(1),
             within: None,
             when: None,
         };
-        let judge_list = |nodes: Result<Readiness, String>| {
-            let evidence = [Evidence::Nodes {
-                nodes,
-                after: Duration::ZERO,
-            }];
-            test::judge_with(
-                &wanted,
-                &ClusterState::default(),
-                (Stamp::default(), Stamp::default()),
-                &evidence,
-            )
-            .remove(0)
-        };
-        let judge = |ready: &[&str], waiting: &[&str]| {
-            let own = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-            judge_list(Ok(Readiness {
-                ready: own(ready),
-                waiting: own(waiting),
-            }))
-        };
+        let evidence = [Evidence::Nodes {
+            nodes,
+            after: Duration::ZERO,
+        }];
+        judge_first(
+            &expected,
+            &ClusterState::default(),
+            TimeRange::default(),
+            &evidence,
+        )
+    }
+
+    fn judge(ready: &[&str], waiting: &[&str]) -> Judgement {
+        judge_answer(Ok(Readiness {
+            ready: strings(ready),
+            waiting: strings(waiting),
+        }))
+    }
+
+    #[test]
+    fn counts_exactly_and_is_inconclusive_without_an_answer() {
         assert_eq!(judge(&["a"], &["b"]).verdict, Verdict::Pass);
         assert_eq!(
             judge(&["a", "b"], &[]).verdict,
             Verdict::Fail,
             "one too many"
         );
-        let none = judge(&[], &["a"]);
-        assert_eq!(
-            (none.verdict, none.saw.as_str()),
-            (Verdict::Fail, "0 Ready; not Ready: a")
-        );
+        assert_judgement(&judge(&[], &["a"]), Verdict::Fail, "0 Ready; not Ready: a");
         assert_eq!(
             judge(&[], &[]).saw,
             "0 Ready, and no other node is registered"
         );
         assert_eq!(
-            judge_list(Err("connection refused".to_owned())).verdict,
+            judge_answer(Err("connection refused".to_owned())).verdict,
             Verdict::Inconclusive
         );
     }

@@ -1,87 +1,84 @@
 //! Verdicts about times on a busy machine, which makes things slower, but never faster.
 
-use std::time::Duration;
-
 use crate::event::Verdict;
-use crate::state::{ClusterState, Noise};
+use crate::state::ClusterState;
+use crate::sys::time_range::DurationRange;
 use crate::workflow::{Compare, Span};
 
-/// Judges a time between `least` and `most`; `--patience` extends the upper bound. If the machine was `busy`, a time within the bounds still passes, and one below them still
-/// fails, but one above them is inconclusive, because the machine may have caused it.
-pub(super) fn bound(
-    record: &ClusterState,
+/// Judges a duration that is only known as a range. `--patience` extends the upper bound.
+///
+/// If the machine was busy, a duration below the upper bound still passes, and one below the lower bound still fails. Whatever depends
+/// on it being long is inconclusive, because the machine may have caused that.
+pub(super) fn judge_duration(
+    state: &ClusterState,
     bounds: &Compare<Span>,
-    (least, most): (Duration, Duration),
-    busy: bool,
+    took: DurationRange,
+    was_busy: bool,
 ) -> Verdict {
-    let (min, max) = (
-        bounds.equals.or(bounds.min),
-        bounds
-            .equals
-            .or(bounds.max)
-            .map(|max| record.extended(max.0)),
-    );
-    let too_short = min.is_some_and(|min| most < min.0);
-    let too_long = max.is_some_and(|max| least > max) && !busy;
-    let long_enough = min.is_none_or(|min| least >= min.0 && !busy);
-    let short_enough = max.is_none_or(|max| most <= max);
-    Verdict::of(too_short || too_long, long_enough && short_enough)
-}
+    let lower_bound = bounds.equals.or(bounds.min).map(|bound| bound.0);
+    let upper_bound = bounds
+        .equals
+        .or(bounds.max)
+        .map(|bound| state.extended(bound.0));
 
-/// Adds the noise to the observed result.
-pub(super) fn mention(saw: String, verdict: Verdict, noise: Option<&Noise>) -> String {
-    match (noise, verdict) {
-        (None, _) => saw,
-        (Some(noise), Verdict::Inconclusive) => format!("{saw}; but {}", noise.words),
-        (Some(noise), _) => format!("{saw}; the verdict holds although {}", noise.words),
-    }
+    let is_too_short = lower_bound.is_some_and(|bound| took.max < bound);
+    let is_too_long = upper_bound.is_some_and(|bound| took.min > bound) && !was_busy;
+    let is_long_enough = lower_bound.is_none_or(|bound| took.min >= bound && !was_busy);
+    let is_short_enough = upper_bound.is_none_or(|bound| took.max <= bound);
+
+    Verdict::of(
+        is_too_short || is_too_long,
+        is_long_enough && is_short_enough,
+    )
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+    use crate::expect::fixture::{at_least, at_most, seconds};
 
     #[test]
-    fn a_busy_machine_takes_no_verdict_from_what_is_short() {
-        let span = |s| Some(Span(Duration::from_secs(s)));
-        let at_most = |s| Compare {
-            equals: None,
-            min: None,
-            max: span(s),
-        };
-        let at_least = |s| Compare {
-            equals: None,
-            min: span(s),
-            max: None,
-        };
-        let just = |s| Compare {
-            equals: span(s),
-            min: None,
-            max: None,
-        };
-        // between two and three seconds
-        let judged = |bounds: Compare<Span>, busy| {
-            bound(
-                &ClusterState::default(),
-                &bounds,
-                (Duration::from_secs(2), Duration::from_secs(3)),
-                busy,
-            )
-        };
-        for (bounds, quiet, busy) in [
-            (at_most(3), Verdict::Pass, Verdict::Pass),
-            (at_most(2), Verdict::Inconclusive, Verdict::Inconclusive),
-            (at_most(1), Verdict::Fail, Verdict::Inconclusive),
-            (at_least(2), Verdict::Pass, Verdict::Inconclusive),
-            (at_least(3), Verdict::Inconclusive, Verdict::Inconclusive),
-            (at_least(4), Verdict::Fail, Verdict::Fail),
-            (just(1), Verdict::Fail, Verdict::Inconclusive),
-            (just(2), Verdict::Inconclusive, Verdict::Inconclusive),
-            (just(4), Verdict::Fail, Verdict::Fail),
+    fn a_busy_machine_only_makes_long_durations_inconclusive() {
+        let state = ClusterState::default();
+        let took = DurationRange::new(Duration::from_secs(2), Duration::from_secs(3));
+
+        for (bounds, when_quiet, when_busy) in [
+            (at_most(seconds(3)), Verdict::Pass, Verdict::Pass),
+            (
+                at_most(seconds(2)),
+                Verdict::Inconclusive,
+                Verdict::Inconclusive,
+            ),
+            (at_most(seconds(1)), Verdict::Fail, Verdict::Inconclusive),
+            (at_least(seconds(2)), Verdict::Pass, Verdict::Inconclusive),
+            (
+                at_least(seconds(3)),
+                Verdict::Inconclusive,
+                Verdict::Inconclusive,
+            ),
+            (at_least(seconds(4)), Verdict::Fail, Verdict::Fail),
+            (
+                Compare::just(seconds(1)),
+                Verdict::Fail,
+                Verdict::Inconclusive,
+            ),
+            (
+                Compare::just(seconds(2)),
+                Verdict::Inconclusive,
+                Verdict::Inconclusive,
+            ),
+            (Compare::just(seconds(4)), Verdict::Fail, Verdict::Fail),
         ] {
             assert_eq!(
-                (judged(bounds, false), judged(bounds, true)),
-                (quiet, busy),
+                judge_duration(&state, &bounds, took, false),
+                when_quiet,
+                "{bounds}"
+            );
+            assert_eq!(
+                judge_duration(&state, &bounds, took, true),
+                when_busy,
                 "{bounds}"
             );
         }
@@ -89,37 +86,16 @@ mod tests {
 
     #[test]
     fn patience_extends_only_the_upper_bound() {
-        let mut slow = ClusterState::default();
-        slow.patience = 5;
-        let took = (Duration::from_secs(4), Duration::from_secs(4));
-        let (one, five) = (
-            Some(Span(Duration::from_secs(1))),
-            Some(Span(Duration::from_secs(5))),
-        );
+        let mut state = ClusterState::default();
+        state.patience = 5;
+        let took = DurationRange::exactly(Duration::from_secs(4));
+
         assert_eq!(
-            bound(
-                &slow,
-                &Compare {
-                    equals: None,
-                    min: None,
-                    max: one
-                },
-                took,
-                false
-            ),
+            judge_duration(&state, &at_most(seconds(1)), took, false),
             Verdict::Pass
         );
         assert_eq!(
-            bound(
-                &slow,
-                &Compare {
-                    equals: None,
-                    min: five,
-                    max: None
-                },
-                took,
-                false
-            ),
+            judge_duration(&state, &at_least(seconds(5)), took, false),
             Verdict::Fail
         );
     }

@@ -2,543 +2,587 @@
 
 use std::time::Duration;
 
-use super::join_results::{ends, left};
-use super::{Check, Seen, StepKind};
-use crate::cluster::select;
+use thiserror::Error;
+
+use super::join_results::{
+    JoinsByNode, NO_JOIN_ENDED, end_events, ended_joins, first_failed, judge_residue, lacks_result,
+};
+use super::{Check, Conclusion, Seen, StepKind};
+use crate::cluster::node::NodeError;
+use crate::cluster::{Cluster, SelectError, select};
 use crate::event::{Evidence, Judgement, Limits, Verdict};
 use crate::fault::{Cause, Fault};
 use crate::kubeadm::predict::{Prediction, predict};
 use crate::kubeadm::probe;
 use crate::state::KubeadmRun;
-use crate::step::{Join, Order, World};
+use crate::step::{Join, Order, StepError, World};
 use crate::sys::clock::human;
+use crate::sys::time_range::DurationRange;
 use crate::sys::wait::extended;
 use crate::workflow::Selector;
 
+pub(super) const DESCRIPTION: &str = "as the oracle predicts";
 /// kubeadm's timeouts and joinder's clock may differ by this much.
-const UNSURE: Duration = Duration::from_secs(1);
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(1);
 /// Exists if the node joined before and was not reset.
 const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 
+/// Why the oracle predicts nothing.
+#[derive(Debug, Error)]
+enum PredictionError {
+    #[error(transparent)]
+    NoCluster(#[from] StepError),
+    #[error(transparent)]
+    Select(#[from] SelectError),
+    #[error(transparent)]
+    Node(#[from] NodeError),
+    #[error("etcd is not monitored: no `init` has run")]
+    NotMonitored,
+    #[error("it has no rules for a custom kubeadm")]
+    CustomKubeadm,
+    #[error("it has no rules for a custom etcd")]
+    CustomEtcd,
+    #[error(
+        "it has no rules for a kubeadm version that differs from the cluster's, as {version} on {node}"
+    )]
+    VersionSkew { node: String, version: String },
+    #[error(
+        "{node} was not reset after its last join, so kubeadm's preflight checks will fail; it has no rules for that"
+    )]
+    NotReset { node: String },
+    /// The rules do not cover the state of the cluster.
+    #[error("{reason}")]
+    NotCovered { reason: String },
+}
+
 /// Reports situations that the oracle's rules do not cover.
-pub(super) fn check(at: &mut Check<'_, '_>) {
-    let StepKind::Join(join) = at.step else {
-        at.wrong_with(
+pub(super) fn check(context: &mut Check<'_, '_>) {
+    let StepKind::Join(join) = context.step else {
+        context.report_with_help(
             "the oracle cannot predict joins of nodes that `scale` creates",
             "create them with the cluster, and `join` them",
         );
         return;
     };
-    let other = [
+
+    let unsupported_settings = [
         ("order: staged", join.order == Order::Staged),
         ("inFlight", join.in_flight.is_some()),
         ("jitter", join.jitter.is_some()),
     ];
-    for (key, _) in other.iter().filter(|(_, there)| *there) {
-        at.wrong(format!("joins with `{key}` cannot be predicted: `joins: oracle` needs `order: serial` or `parallel` alone"));
+    for (setting, is_used) in unsupported_settings {
+        if is_used {
+            context.report(format!(
+                "joins with `{setting}` cannot be predicted: \
+                 `joins: oracle` needs `order: serial` or `parallel` alone"
+            ));
+        }
     }
-    if !at.faults.is_empty() {
-        let help = "inject the fault in an earlier task, with `fault` and without `on`, and use `heal` afterwards";
-        at.wrong_with(
+
+    if !context.faults.is_empty() {
+        context.report_with_help(
             "the oracle cannot predict the effect of the task's faults",
-            help,
+            "inject the fault in an earlier task, with `fault` and without `on`, \
+             and use `heal` afterwards",
         );
     }
-    let later = |fault: &&Fault| !matches!(fault.on.cause, None | Some(Cause::After(_)));
-    if let Some(fault) = at.standing.iter().find(later) {
-        let what = format!(
+    if let Some(fault) = context
+        .standing
+        .iter()
+        .find(|fault| waits_for_trigger(fault))
+    {
+        let mistake = format!(
             "the oracle cannot predict the effect of fault `{}`, which this join may trigger",
             fault.id
         );
-        at.wrong_with(what, "start the fault without `on`, or `heal` it before");
+        context.report_with_help(mistake, "start the fault without `on`, or `heal` it before");
     }
-    if join
-        .nodes
-        .as_ref()
-        .is_some_and(|nodes| at.only_workers(nodes))
+
+    if let Some(nodes) = &join.nodes
+        && context.selects_only_workers(nodes)
     {
-        at.wrong("the oracle only predicts joins of control planes, but only workers join here");
+        context
+            .report("the oracle only predicts joins of control planes, but only workers join here");
     }
 }
 
-/// Predicts how the step's joins will end, and publishes the prediction.
-pub(super) async fn prepare(step: StepKind<'_>, world: &World) -> Option<Evidence> {
-    let StepKind::Join(join) = step else {
-        return None;
-    };
-    Some(match predicted(join, world).await {
+fn waits_for_trigger(fault: &Fault) -> bool {
+    !matches!(fault.on.cause, None | Some(Cause::After(_)))
+}
+
+/// Predicts how the step's joins will end, and notes that for the user. The evidence is the state that the prediction follows from.
+pub(super) async fn prepare(join: &Join, world: &World) -> Evidence {
+    match predict_joins(join, world).await {
         Ok(prediction) => {
-            let rules: Vec<&str> = prediction.rules.iter().map(|rule| rule.id).collect();
-            let rules = if rules.is_empty() {
-                String::new()
-            } else {
-                format!(" ({})", rules.join(", "))
-            };
-            world.events.note(format!(
-                "the oracle predicts for {}: {prediction}{rules}",
-                prediction.before
-            ));
+            world.events.note(describe_prediction(&prediction));
             Evidence::Prediction {
                 nodes: prediction.nodes,
                 before: Ok(prediction.before),
             }
         }
-        Err(why) => Evidence::Prediction {
+        Err(error) => Evidence::Prediction {
             nodes: Vec::new(),
-            before: Err(why),
+            before: Err(error.to_string()),
         },
-    })
+    }
 }
 
-async fn predicted(join: &Join, world: &World) -> Result<Prediction, String> {
-    let cluster = world.cluster().map_err(|e| e.to_string())?;
+fn describe_prediction(prediction: &Prediction) -> String {
+    let text = format!(
+        "the oracle predicts for {}: {prediction}",
+        prediction.before
+    );
+    if prediction.rules.is_empty() {
+        return text;
+    }
+
+    let rules: Vec<&str> = prediction.rules.iter().map(|rule| rule.id).collect();
+    format!("{text} ({})", rules.join(", "))
+}
+
+async fn predict_joins(join: &Join, world: &World) -> Result<Prediction, PredictionError> {
+    let cluster = world.cluster()?;
     let observer = world
         .observer
         .as_ref()
-        .ok_or("etcd is not monitored: no `init` has run")?;
-    for (what, custom) in [
-        ("kubeadm", &world.overrides.kubeadm),
-        ("etcd", &world.overrides.etcd),
-    ] {
-        if custom.is_some() {
-            return Err(format!("it has no rules for a custom {what}"));
-        }
-    }
-    if let Some((node, version)) = cluster.skew.iter().next() {
-        return Err(format!(
-            "it has no rules for a kubeadm version that differs from the cluster's, as {version} on {node}"
-        ));
-    }
-    let first = cluster.first().index;
-    let meant = select(
-        &cluster,
-        join.nodes.as_ref().unwrap_or(&Selector::all()),
-        true,
-    )
-    .await
-    .map_err(|e| e.to_string())?;
-    let joining: Vec<_> = meant
-        .iter()
-        .filter(|node| node.index != first && node.role.has_member())
-        .collect();
-    for node in &joining {
-        if node
-            .read_if_there(KUBELET_CONF)
-            .await
-            .map_err(|e| e.to_string())?
-            .is_some()
-        {
-            return Err(format!(
-                "{} was not reset after its last join, so kubeadm's preflight checks will fail; it has no rules for that",
-                node.name
-            ));
-        }
-    }
-    let joining = joining.into_iter().map(|node| node.name.clone());
+        .ok_or(PredictionError::NotMonitored)?;
+    require_released_programs(world, &cluster)?;
+
+    let joining = joining_control_planes(join, &cluster).await?;
     let (running, absent) = cluster.running().await;
-    let (settings, usual) = (&cluster.kubeadm, Limits::default());
-    let limits = Limits {
-        etcd_api_call: extended(settings.etcd_api_call.unwrap_or(usual.etcd_api_call)),
-        tls_bootstrap: extended(settings.tls_bootstrap.unwrap_or(usual.tls_bootstrap)),
-        discovery: extended(settings.discovery.unwrap_or(usual.discovery)),
-    };
+    let is_parallel = join.order == Order::Parallel;
+
     probe::predict(
         &running,
         &absent,
         observer,
-        joining.collect(),
-        join.order == Order::Parallel,
-        limits,
+        joining,
+        is_parallel,
+        kubeadm_timeouts(&cluster),
     )
     .await
+    .map_err(|reason| PredictionError::NotCovered { reason })
 }
 
-/// Compares the ended joins with the prediction.
-pub(super) fn verdict(seen: &Seen<'_>) -> Judgement {
-    let judgement = |verdict, wanted, saw, evidence| Judgement {
-        name: "joins".into(),
-        verdict,
-        wanted,
-        saw,
-        evidence,
-    };
-    let evidence = seen.last(|e| {
-        if let Evidence::Prediction { nodes, before } = e {
-            Some((nodes, before))
-        } else {
-            None
-        }
-    });
-    let evidence = evidence.ok_or_else(|| "it was not asked".to_owned());
-    let prediction = evidence.and_then(|(nodes, before)| predict(nodes.clone(), before.clone()?));
-    let prediction = match &prediction {
-        Ok(prediction) => prediction,
-        Err(why) => {
-            return judgement(
-                Verdict::Inconclusive,
-                "as the oracle predicts".into(),
-                format!("no prediction: {why}"),
-                Vec::new(),
-            );
-        }
-    };
-    let wanted = format!(
-        "as the oracle predicts of {}: {}",
-        prediction.before, prediction
-    );
-    let (ends, residues) = (ends(seen.state, seen.window), seen.residues());
-    let noise = seen
-        .state
-        .measures
-        .noise(seen.window.from, seen.window.to)
-        .is_some();
-    let (mut verdicts, mut saw) = (Vec::new(), Vec::new());
-    let mut succeeded = 0;
-    for node in &prediction.nodes {
-        let ends = ends.get(node.as_str()).map_or(&[][..], Vec::as_slice);
-        let failed = ends.iter().any(|end| !end.passed());
-        succeeded += usize::from(!failed && !ends.is_empty());
-        let (verdict, said) = one(prediction, ends, noise);
-        verdicts.push(verdict);
-        saw.push(format!("{node}: {said}"));
-        if let Some(wanted) = prediction
-            .fails
-            .as_ref()
-            .and_then(|fails| fails.residue)
-            .filter(|_| failed)
-        {
-            let (verdict, left) = left(wanted, residues.get(node));
-            verdicts.push(verdict);
-            saw.push(format!("residue of {node}: {left}"));
-        }
+/// The rules describe releases of kubeadm and etcd, with the same kubeadm on all nodes.
+fn require_released_programs(world: &World, cluster: &Cluster) -> Result<(), PredictionError> {
+    if world.overrides.kubeadm.is_some() {
+        return Err(PredictionError::CustomKubeadm);
     }
-    let (least, most) = prediction.succeed;
-    if !(least..=most).contains(&succeeded) {
-        // the missing result may be in a join that was not observed
-        let unseen = verdicts.contains(&Verdict::Inconclusive);
-        verdicts.push(if unseen {
-            Verdict::Inconclusive
-        } else {
-            Verdict::Fail
+    if world.overrides.etcd.is_some() {
+        return Err(PredictionError::CustomEtcd);
+    }
+    if let Some((node, version)) = cluster.skew.iter().next() {
+        return Err(PredictionError::VersionSkew {
+            node: node.clone(),
+            version: version.clone(),
         });
     }
-    let others = ends
-        .iter()
-        .filter(|(node, _)| !prediction.nodes.iter().any(|own| own == *node));
-    for (node, ends) in others.filter(|(_, ends)| ends.iter().any(|end| !end.passed())) {
-        // without a quorum no node can join
-        verdicts.push(
-            if prediction
-                .fails
-                .as_ref()
-                .is_some_and(|f| f.residue.is_none())
-            {
-                Verdict::Pass
-            } else {
-                Verdict::Fail
-            },
-        );
-        saw.extend(
-            ends.iter()
-                .find_map(|end| end.failure())
-                .map(|why| format!("{node}: {why}")),
-        );
-    }
-    let verdict = verdicts.into_iter().max().unwrap_or(Verdict::Inconclusive);
-    let evidence = ends.values().flatten().map(|end| end.seq).collect();
-    judgement(verdict, wanted, saw.join("; "), evidence)
+    Ok(())
 }
 
-/// Did one node's join end as predicted, and how?
-fn one(prediction: &Prediction, ends: &[&KubeadmRun], noise: bool) -> (Verdict, String) {
-    if ends.is_empty() {
-        return (
-            Verdict::Inconclusive,
-            "no end of a kubeadm join was recorded".to_owned(),
-        );
+/// The names of the nodes that are to add a member to etcd.
+async fn joining_control_planes(
+    join: &Join,
+    cluster: &Cluster,
+) -> Result<Vec<String>, PredictionError> {
+    let first_index = cluster.first().index;
+    let selector = join.nodes.clone().unwrap_or_else(Selector::all);
+    let selected = select(cluster, &selector, true).await?;
+
+    let mut names = Vec::new();
+    for node in selected {
+        if node.index == first_index || !node.role.has_member() {
+            continue;
+        }
+        if node.read_if_there(KUBELET_CONF).await?.is_some() {
+            return Err(PredictionError::NotReset {
+                node: node.name.clone(),
+            });
+        }
+        names.push(node.name.clone());
     }
-    let (right, bounds, words) = match ends.iter().find(|end| !end.passed()) {
-        None => (true, prediction.took, "joined".to_owned()),
-        Some(KubeadmRun {
-            code: None,
-            error: None,
-            ..
-        }) => {
-            return (
-                Verdict::Inconclusive,
-                "its result was not recorded".to_owned(),
-            );
-        }
-        Some(end) => {
-            let words = end.failure().unwrap_or_default().into_owned();
-            let fails = prediction
-                .fails
-                .as_ref()
-                .filter(|fails| fails.texts.iter().any(|text| words.contains(text)));
-            (
-                fails.is_some(),
-                fails.map_or(prediction.took, |fails| fails.took),
-                words,
-            )
-        }
+    Ok(names)
+}
+
+fn kubeadm_timeouts(cluster: &Cluster) -> Limits {
+    let settings = &cluster.kubeadm;
+    let defaults = Limits::default();
+    Limits {
+        etcd_api_call: extended(settings.etcd_api_call.unwrap_or(defaults.etcd_api_call)),
+        tls_bootstrap: extended(settings.tls_bootstrap.unwrap_or(defaults.tls_bootstrap)),
+        discovery: extended(settings.discovery.unwrap_or(defaults.discovery)),
+    }
+}
+
+/// Repeats the prediction from the evidence, and compares the ended joins with it.
+pub(super) fn judge(context: &Seen<'_>) -> Judgement {
+    let state_before = context.last_evidence(|evidence| match evidence {
+        Evidence::Prediction { nodes, before } => Some((nodes, before)),
+        _ => None,
+    });
+    let prediction = match state_before {
+        Some((nodes, Ok(before))) => predict(nodes.clone(), before.clone()),
+        Some((_, Err(reason))) => Err(reason.clone()),
+        None => Err("it was not asked".to_owned()),
     };
-    let took: Duration = ends.iter().map(|end| end.took).sum();
-    let mut saw = format!("{words}, in {}", human(took));
-    let verdict = if !right {
-        Verdict::Fail
-    } else if took + UNSURE < bounds.least {
-        saw += ": too soon";
-        Verdict::Fail
-    } else if took > bounds.most {
-        saw += if noise {
-            ": too late, or the machine was too busy"
-        } else {
-            ": too late"
-        };
-        if noise {
+
+    match prediction {
+        Ok(prediction) => {
+            let expected = format!("{DESCRIPTION} of {}: {prediction}", prediction.before);
+            compare_with_prediction(&prediction, context).into_judgement("joins", expected)
+        }
+        Err(reason) => Conclusion::inconclusive(format!("no prediction: {reason}"))
+            .into_judgement("joins", DESCRIPTION.into()),
+    }
+}
+
+fn compare_with_prediction(prediction: &Prediction, context: &Seen<'_>) -> Conclusion {
+    let joins = ended_joins(context);
+
+    let mut parts = judge_predicted_nodes(prediction, &joins, context);
+    let has_inconclusive_node = parts
+        .iter()
+        .any(|part| part.verdict == Verdict::Inconclusive);
+    parts.extend(judge_other_nodes(prediction, &joins));
+    let mut conclusion = Conclusion::combine(parts, "; ");
+
+    let (min_successes, max_successes) = prediction.succeed;
+    if !(min_successes..=max_successes).contains(&count_successes(prediction, &joins)) {
+        // The missing result may be in a join that was not observed.
+        let of_count = if has_inconclusive_node {
             Verdict::Inconclusive
         } else {
             Verdict::Fail
+        };
+        conclusion.verdict = conclusion.verdict.max(of_count);
+    }
+
+    conclusion.with_evidence(end_events(&joins))
+}
+
+fn count_successes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> usize {
+    prediction
+        .nodes
+        .iter()
+        .filter_map(|node| joins.get(node.as_str()))
+        .filter(|runs| first_failed(runs).is_none())
+        .count()
+}
+
+/// Judges the join of each node that the prediction is about, and what it has left if it failed.
+fn judge_predicted_nodes(
+    prediction: &Prediction,
+    joins: &JoinsByNode<'_>,
+    context: &Seen<'_>,
+) -> Vec<Conclusion> {
+    let residues = context.residues();
+    let was_busy = context.noise().is_some();
+    let predicted_residue = prediction
+        .fails
+        .as_ref()
+        .and_then(|failure| failure.residue);
+
+    let mut conclusions = Vec::new();
+    for node in &prediction.nodes {
+        let Some(runs) = joins.get(node.as_str()) else {
+            conclusions.push(Conclusion::inconclusive(NO_JOIN_ENDED).with_subject(node));
+            continue;
+        };
+        conclusions.push(judge_join(prediction, runs, was_busy).with_subject(node));
+
+        if let Some(expected) = predicted_residue
+            && first_failed(runs).is_some()
+        {
+            let of_residue = judge_residue(&residues, node, expected);
+            conclusions.push(of_residue.with_subject(&format!("residue of {node}")));
         }
-    } else {
-        Verdict::Pass
+    }
+    conclusions
+}
+
+/// Judges the failed joins of nodes that the prediction is not about. They may only fail if there is no quorum.
+fn judge_other_nodes(prediction: &Prediction, joins: &JoinsByNode<'_>) -> Vec<Conclusion> {
+    // Only without a quorum is no residue predicted.
+    let lacks_quorum = prediction
+        .fails
+        .as_ref()
+        .is_some_and(|failure| failure.residue.is_none());
+
+    let mut conclusions = Vec::new();
+    for (node, runs) in joins {
+        let is_predicted = prediction.nodes.iter().any(|predicted| predicted == node);
+        if !is_predicted && let Some(failed_run) = first_failed(runs) {
+            let error = failed_run.failure().unwrap_or_default();
+            conclusions.push(Conclusion::pass_if(lacks_quorum, error).with_subject(node));
+        }
+    }
+    conclusions
+}
+
+/// Whether one node's join has ended in a predicted way, and in the time that is predicted for that.
+fn judge_join(prediction: &Prediction, runs: &[&KubeadmRun], was_busy: bool) -> Conclusion {
+    let took: Duration = runs.iter().map(|run| run.took).sum();
+
+    let Some(failed_run) = first_failed(runs) else {
+        let expected_time = DurationRange::new(prediction.took.least, prediction.took.most);
+        return judge_time("joined", took, expected_time, was_busy);
     };
-    (verdict, saw)
+    if lacks_result(failed_run) {
+        return Conclusion::inconclusive("its result was not recorded");
+    }
+
+    let error = failed_run.failure().unwrap_or_default();
+    match &prediction.fails {
+        Some(predicted) if predicted.texts.iter().any(|text| error.contains(text)) => {
+            let expected_time = DurationRange::new(predicted.took.least, predicted.took.most);
+            judge_time(&error, took, expected_time, was_busy)
+        }
+        _ => Conclusion::fail(format!("{error}, in {}", human(took))),
+    }
+}
+
+fn judge_time(
+    result: &str,
+    took: Duration,
+    predicted: DurationRange,
+    was_busy: bool,
+) -> Conclusion {
+    let actual = format!("{result}, in {}", human(took));
+
+    if took + CLOCK_TOLERANCE < predicted.min {
+        Conclusion::fail(format!("{actual}: too soon"))
+    } else if took <= predicted.max {
+        Conclusion::pass(actual)
+    } else if was_busy {
+        Conclusion::inconclusive(format!("{actual}: too late, or the machine was too busy"))
+    } else {
+        Conclusion::fail(format!("{actual}: too late"))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Before, Member, Own};
+    use crate::event::{Before, Own};
+    use crate::expect::fixture::{
+        assert_judgement, at_second, between_seconds, judge_first, voter,
+    };
     use crate::expect::joins::Joins;
-    use crate::expect::registry::test;
     use crate::state::ClusterState;
-    use crate::sys::clock::Stamp;
     use crate::workflow::Residue;
 
-    fn at(s: u64) -> Stamp {
-        Stamp {
-            mono: s * 1_000_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
+    const UNHEALTHY: &str = "error execution phase etcd-join: etcdserver: unhealthy cluster";
+    const SLOT_TAKEN: &str = "etcdserver: too many learner members in cluster";
 
-    fn before(voters: usize, down: usize) -> Before {
-        let limits = Limits {
-            etcd_api_call: Duration::from_secs(20),
-            ..Limits::default()
-        };
-        let (kubeadm, etcd) = ("v1.36.3".into(), "3.6.16".into());
-        let own = Own::Nothing;
+    /// A cluster that `cp-7` is about to join.
+    fn cluster_with(voters: usize, down: usize) -> Before {
         Before {
-            kubeadm,
-            etcd,
+            kubeadm: "v1.36.3".into(),
+            etcd: "3.6.16".into(),
             voters,
             down,
             stale: 0,
             limit: 1,
-            own,
+            own: Own::Nothing,
             no_space: false,
             joiners: 1,
             at_once: true,
-            limits,
+            limits: Limits {
+                etcd_api_call: Duration::from_secs(20),
+                ..Limits::default()
+            },
         }
     }
 
-    /// Node, exit code, error, seconds.
-    type End<'a> = (&'a str, Option<i32>, Option<&'a str>, u64);
+    #[derive(Debug)]
+    struct EndedJoin {
+        node: &'static str,
+        code: Option<i32>,
+        error: Option<&'static str>,
+        seconds: u64,
+    }
 
-    fn judged(before: &Before, ends: &[End<'_>], left: Option<Residue>) -> Judgement {
-        let mut record = ClusterState::default();
-        for (node, code, error, took) in ends {
-            let took = Duration::from_secs(*took);
-            let (ended, error) = (Some(at(15)), error.map(str::to_owned));
+    fn joined(node: &'static str, seconds: u64) -> EndedJoin {
+        EndedJoin {
+            node,
+            code: Some(0),
+            error: None,
+            seconds,
+        }
+    }
+
+    fn failed(node: &'static str, error: &'static str, seconds: u64) -> EndedJoin {
+        EndedJoin {
+            node,
+            code: Some(1),
+            error: Some(error),
+            seconds,
+        }
+    }
+
+    /// `residue` is what the member list shows of `cp-7`; `None` if it was not read.
+    fn judge_joins(before: &Before, joins: &[EndedJoin], residue: Option<Residue>) -> Judgement {
+        let mut state = ClusterState::default();
+        for join in joins {
             let run = KubeadmRun {
-                ended,
-                code: *code,
-                error,
-                took,
-                ..KubeadmRun::new("join", at(1))
+                ended: Some(at_second(15)),
+                code: join.code,
+                error: join.error.map(str::to_owned),
+                took: Duration::from_secs(join.seconds),
+                ..KubeadmRun::new("join", at_second(1))
             };
-            record
+            state
                 .nodes
-                .entry((*node).to_owned())
+                .entry(join.node.to_owned())
                 .or_default()
                 .kubeadm
                 .push(run);
         }
-        let nodes = (0..before.joiners)
-            .map(|n| format!("cp-{}", n + 7))
+
+        let nodes = (7..7 + before.joiners)
+            .map(|number| format!("cp-{number}"))
             .collect();
         let mut evidence = vec![Evidence::Prediction {
             nodes,
             before: Ok(before.clone()),
         }];
-        let voter = Member {
-            name: "cp-7".into(),
-            ..Member::default()
-        };
-        evidence.extend(left.map(|left| Evidence::Members {
-            members: Ok(if left == Residue::Voter {
-                vec![voter]
-            } else {
-                vec![]
+        match residue {
+            Some(Residue::Voter) => evidence.push(Evidence::Members {
+                members: Ok(vec![voter(7)]),
             }),
-        }));
-        test::judge_with(&Joins::Oracle, &record, (at(10), at(20)), &evidence).remove(0)
+            Some(_) => evidence.push(Evidence::Members {
+                members: Ok(vec![]),
+            }),
+            None => {}
+        }
+
+        judge_first(&Joins::Oracle, &state, between_seconds(10, 20), &evidence)
     }
 
-    const UNHEALTHY: &str = "error execution phase etcd-join: etcdserver: unhealthy cluster";
-
     #[test]
-    fn a_join_that_ends_otherwise_than_predicted_fails_the_step() {
-        let refused = before(3, 1);
-        for (ends, residue, verdict) in [
+    fn a_join_that_does_not_end_as_predicted_fails_the_step() {
+        let refusing = cluster_with(3, 1);
+        let without_result = EndedJoin {
+            code: None,
+            ..joined("cp-7", 50)
+        };
+        let nothing = Some(Residue::None);
+
+        for (joins, residue, verdict) in [
+            (vec![failed("cp-7", UNHEALTHY, 50)], nothing, Verdict::Pass),
             (
-                &[("cp-7", Some(1), Some(UNHEALTHY), 50)][..],
-                Some(Residue::None),
-                Verdict::Pass,
-            ),
-            (
-                &[("cp-7", Some(1), Some(UNHEALTHY), 50)],
+                vec![failed("cp-7", UNHEALTHY, 50)],
                 Some(Residue::Voter),
                 Verdict::Fail,
             ),
             (
-                &[("cp-7", Some(1), Some(UNHEALTHY), 50)],
+                vec![failed("cp-7", UNHEALTHY, 50)],
                 None,
                 Verdict::Inconclusive,
             ),
+            (vec![failed("cp-7", SLOT_TAKEN, 50)], nothing, Verdict::Fail),
+            (vec![failed("cp-7", UNHEALTHY, 30)], nothing, Verdict::Fail),
             (
-                &[("cp-7", Some(1), Some("too many learner members"), 50)],
-                Some(Residue::None),
+                vec![failed("cp-7", UNHEALTHY, 3000)],
+                nothing,
                 Verdict::Fail,
             ),
-            (
-                &[("cp-7", Some(1), Some(UNHEALTHY), 30)],
-                Some(Residue::None),
-                Verdict::Fail,
-            ),
-            (
-                &[("cp-7", Some(1), Some(UNHEALTHY), 3000)],
-                Some(Residue::None),
-                Verdict::Fail,
-            ),
-            (&[("cp-7", Some(0), None, 50)], None, Verdict::Fail),
-            (
-                &[("cp-7", None, None, 50)],
-                Some(Residue::None),
-                Verdict::Inconclusive,
-            ),
-            (&[], None, Verdict::Inconclusive),
+            (vec![joined("cp-7", 50)], None, Verdict::Fail),
+            (vec![without_result], nothing, Verdict::Inconclusive),
+            (vec![], None, Verdict::Inconclusive),
         ] {
-            let judgement = judged(&refused, ends, residue);
+            let judgement = judge_joins(&refusing, &joins, residue);
             assert_eq!(
                 judgement.verdict, verdict,
-                "{ends:?} {residue:?}: {}",
+                "{joins:?} {residue:?}: {}",
                 judgement.saw
             );
         }
-        let said = judged(&refused, &[("cp-7", Some(0), None, 50)], None);
+
+        let judgement = judge_joins(&refusing, &[joined("cp-7", 50)], None);
         assert!(
-            said.wanted
+            judgement
+                .wanted
                 .contains("3 voters, 1 down: fails with \"unhealthy cluster\""),
             "{}",
-            said.wanted
+            judgement.wanted
         );
-        assert_eq!(said.saw, "cp-7: joined, in 50.0s");
+        assert_eq!(judgement.saw, "cp-7: joined, in 50.0s");
     }
 
     #[test]
-    fn a_join_that_should_succeed_must_and_not_too_soon() {
-        let fine = before(5, 1);
+    fn a_predicted_success_must_happen_and_not_too_soon() {
+        let accepting = cluster_with(5, 1);
+
+        let in_time = judge_joins(&accepting, &[joined("cp-7", 45)], None);
+        assert_eq!(in_time.verdict, Verdict::Pass);
+
+        let too_soon = judge_joins(&accepting, &[joined("cp-7", 10)], None);
         assert_eq!(
-            judged(&fine, &[("cp-7", Some(0), None, 45)], None).verdict,
-            Verdict::Pass
-        );
-        assert_eq!(
-            judged(&fine, &[("cp-7", Some(0), None, 10)], None).verdict,
+            too_soon.verdict,
             Verdict::Fail,
-            "each that is down costs its time"
+            "each member that is down costs time"
         );
-        assert_eq!(
-            judged(
-                &fine,
-                &[("cp-7", Some(1), Some(UNHEALTHY), 45)],
-                Some(Residue::None)
-            )
-            .verdict,
-            Verdict::Fail
+
+        let refused = judge_joins(
+            &accepting,
+            &[failed("cp-7", UNHEALTHY, 45)],
+            Some(Residue::None),
         );
+        assert_eq!(refused.verdict, Verdict::Fail);
     }
 
     #[test]
-    fn of_several_just_so_many_may_fail_and_nobody_else() {
-        let limits = Limits {
-            etcd_api_call: Duration::from_secs(7),
-            ..Limits::default()
-        };
-        let queue = Before {
-            joiners: 3,
-            limits,
-            ..before(1, 0)
-        };
-        let ok = |node| (node, Some(0), None, 20);
-        let full = |node| {
-            (
-                node,
-                Some(1),
-                Some("etcdserver: too many learner members in cluster"),
-                20,
-            )
-        };
-        let none = Some(Residue::None);
-        assert_eq!(
-            judged(&queue, &[full("cp-7"), ok("cp-8"), ok("cp-9")], none).verdict,
-            Verdict::Pass
-        );
-        assert_eq!(
-            judged(&queue, &[ok("cp-7"), ok("cp-8"), ok("cp-9")], None).verdict,
-            Verdict::Fail,
-            "all is more than fit"
-        );
-        let worker = [
-            full("cp-7"),
-            ok("cp-8"),
-            ok("cp-9"),
-            ("worker-1", Some(1), Some("x"), 5),
+    fn the_predicted_number_of_joins_must_fail_and_no_other_node() {
+        let mut queue = cluster_with(1, 0);
+        queue.joiners = 3;
+        queue.limits.etcd_api_call = Duration::from_secs(7);
+        let nothing = Some(Residue::None);
+
+        let mut joins = vec![
+            failed("cp-7", SLOT_TAKEN, 20),
+            joined("cp-8", 20),
+            joined("cp-9", 20),
         ];
+        assert_eq!(judge_joins(&queue, &joins, nothing).verdict, Verdict::Pass);
+
+        joins.push(failed("worker-1", "x", 5));
         assert_eq!(
-            judged(&queue, &worker, none).verdict,
+            judge_joins(&queue, &joins, nothing).verdict,
             Verdict::Fail,
-            "nobody said that the worker would fail"
+            "the worker was not predicted to fail"
+        );
+
+        let all_joined = ["cp-7", "cp-8", "cp-9"].map(|node| joined(node, 20));
+        assert_eq!(
+            judge_joins(&queue, &all_joined, None).verdict,
+            Verdict::Fail,
+            "there is no time for all"
         );
         assert_eq!(
-            judged(&queue, &[ok("cp-7"), ok("cp-8")], None).verdict,
+            judge_joins(&queue, &all_joined[..2], None).verdict,
             Verdict::Inconclusive,
-            "nobody saw the third"
+            "the third was not observed"
         );
     }
 
     #[test]
-    fn without_a_prediction_nothing_is_decided() {
-        let none = [Evidence::Prediction {
+    fn is_inconclusive_without_a_prediction() {
+        let evidence = [Evidence::Prediction {
             nodes: Vec::new(),
             before: Err("nobody has looked into kubeadm v1.35.6".to_owned()),
         }];
-        let said = test::judge_with(
+        let judgement = judge_first(
             &Joins::Oracle,
             &ClusterState::default(),
-            (at(10), at(20)),
-            &none,
-        )
-        .remove(0);
-        assert_eq!(
-            (said.verdict, said.saw.as_str()),
-            (
-                Verdict::Inconclusive,
-                "no prediction: nobody has looked into kubeadm v1.35.6"
-            )
+            between_seconds(10, 20),
+            &evidence,
+        );
+        assert_judgement(
+            &judgement,
+            Verdict::Inconclusive,
+            "no prediction: nobody has looked into kubeadm v1.35.6",
         );
     }
 }

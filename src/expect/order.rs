@@ -7,70 +7,96 @@ use std::time::Duration;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use thiserror::Error;
 
-use super::{Ask, Check, Expectation, SETTLE, Seen};
+use super::{Ask, Check, Conclusion, Expectation, SETTLE_TIMEOUT, Seen};
 use crate::event::{Judgement, Moment, Verdict};
 use crate::state::{Sight, Step};
-use crate::sys::clock::human;
+use crate::sys::clock::{Stamp, human};
 use crate::workflow::{Pick, as_text};
 
 /// Something that happens to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum What {
+enum Milestone {
     /// A moment of its member.
     Member(Moment),
     /// A moment of the node itself.
     Node(Step),
 }
 
-/// The moments by their names in files.
-const MOMENTS: [(&str, What); 12] = [
-    ("kubeadm-started", What::Node(Step::KubeadmStarted)),
-    ("announced", What::Member(Moment::Announced)),
-    ("started", What::Member(Moment::Started)),
-    ("peer-active", What::Member(Moment::PeerActive)),
-    ("caught-up", What::Member(Moment::CaughtUp)),
-    ("promoted", What::Member(Moment::Promoted)),
-    ("gate-passed", What::Member(Moment::GatePassed)),
-    ("removed", What::Member(Moment::Removed)),
-    ("kubelet-certificate", What::Node(Step::KubeletCertificate)),
-    ("registered", What::Node(Step::Registered)),
-    ("kubeadm-finished", What::Node(Step::KubeadmFinished)),
-    ("ready", What::Node(Step::Ready)),
+/// The milestones by their names in workflows.
+const MILESTONES: [(&str, Milestone); 12] = [
+    ("kubeadm-started", Milestone::Node(Step::KubeadmStarted)),
+    ("announced", Milestone::Member(Moment::Announced)),
+    ("started", Milestone::Member(Moment::Started)),
+    ("peer-active", Milestone::Member(Moment::PeerActive)),
+    ("caught-up", Milestone::Member(Moment::CaughtUp)),
+    ("promoted", Milestone::Member(Moment::Promoted)),
+    ("gate-passed", Milestone::Member(Moment::GatePassed)),
+    ("removed", Milestone::Member(Moment::Removed)),
+    (
+        "kubelet-certificate",
+        Milestone::Node(Step::KubeletCertificate),
+    ),
+    ("registered", Milestone::Node(Step::Registered)),
+    ("kubeadm-finished", Milestone::Node(Step::KubeadmFinished)),
+    ("ready", Milestone::Node(Step::Ready)),
 ];
 
-/// `cp2 promoted`: a moment of a node.
+/// `cp2 promoted`: a milestone of one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Point {
     node: Pick,
-    what: What,
+    milestone: Milestone,
+}
+
+#[derive(Debug, Error)]
+pub(super) enum ParsePointError {
+    #[error("{0:?} is not a moment: write it as in `cp2 promoted`")]
+    NotTwoWords(String),
+    #[error("{0:?} is not a moment of a node; these are: {names}", names = milestone_names())]
+    UnknownMilestone(String),
+    #[error("{0}")]
+    Node(<Pick as FromStr>::Err),
+}
+
+fn milestone_names() -> String {
+    MILESTONES.map(|(name, _)| name).join(", ")
+}
+
+impl Milestone {
+    fn from_name(name: &str) -> Option<Self> {
+        let entry = MILESTONES.into_iter().find(|(known, _)| *known == name);
+        entry.map(|(_, milestone)| milestone)
+    }
+
+    fn name(self) -> &'static str {
+        let entry = MILESTONES
+            .into_iter()
+            .find(|(_, milestone)| *milestone == self);
+        entry.map_or("", |(name, _)| name)
+    }
 }
 
 impl fmt::Display for Point {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let word = MOMENTS
-            .iter()
-            .find(|(_, what)| *what == self.what)
-            .map_or("", |(word, _)| word);
-        write!(f, "{} {word}", self.node)
+        write!(f, "{} {}", self.node, self.milestone.name())
     }
 }
 
 impl FromStr for Point {
-    type Err = String;
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (node, word) = text
-            .trim()
-            .split_once(' ')
-            .ok_or_else(|| format!("{text:?} is not a moment: write it as in `cp2 promoted`"))?;
-        let words = || MOMENTS.map(|(word, _)| word).join(", ");
-        let moment = MOMENTS.iter().find(|(known, _)| *known == word.trim());
-        let (_, what) = moment
-            .ok_or_else(|| format!("{word:?} is not a moment of a node; these are: {}", words()))?;
-        Ok(Self {
-            node: node.parse()?,
-            what: *what,
-        })
+    type Err = ParsePointError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let Some((node, name)) = text.trim().split_once(' ') else {
+            return Err(ParsePointError::NotTwoWords(text.to_owned()));
+        };
+        let Some(milestone) = Milestone::from_name(name.trim()) else {
+            return Err(ParsePointError::UnknownMilestone(name.to_owned()));
+        };
+
+        let node = node.parse::<Pick>().map_err(ParsePointError::Node)?;
+        Ok(Self { node, milestone })
     }
 }
 
@@ -103,114 +129,118 @@ as_text!(
 /// interval.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(transparent)]
-pub struct Moments(Vec<Point>);
+#[schemars(rename = "Moments")]
+pub struct ExpectedOrder(Vec<Point>);
 
 #[async_trait(?Send)]
-impl Expectation for Moments {
-    fn check(&self, at: &mut Check<'_, '_>) {
+impl Expectation for ExpectedOrder {
+    fn check(&self, context: &mut Check<'_, '_>) {
         if self.0.len() < 2 {
-            at.wrong_with(
+            context.report_with_help(
                 "`order` needs at least two moments",
                 "write it as in `[cp2 promoted, cp3 announced]`",
             );
         }
+
         for (index, point) in self.0.iter().enumerate() {
-            at.index(index).one_node(&point.node);
+            context.at_index(index).require_one_node(&point.node);
         }
     }
 
     fn describe(&self) -> String {
-        self.0
-            .iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .join(", then ")
+        let points: Vec<String> = self.0.iter().map(ToString::to_string).collect();
+        points.join(", then ")
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
-        // a node's state is read from the API server a few times per second
-        ask.until_seen(SETTLE, |seen| {
-            self.0.iter().all(|point| point.sight(seen).is_some())
-        })
-        .await;
+    async fn gather(&self, context: &Ask<'_>) {
+        // A node's state is only read from the API server a few times per second.
+        context
+            .wait_until(SETTLE_TIMEOUT, |current| {
+                self.0
+                    .iter()
+                    .all(|point| point.first_observation(current).is_some())
+            })
+            .await;
     }
 
-    /// Compares the first occurrences in the step. If two are closer than the sampling interval, their order is unknown.
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let sights: Vec<(&Point, Option<Sight>)> = self
-            .0
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        let mut observations = Vec::new();
+        let mut descriptions = Vec::new();
+        for point in &self.0 {
+            let observation = point.first_observation(context);
+            observations.push(observation);
+            descriptions.push(point.describe_observation(observation, context.window.from));
+        }
+
+        let verdicts = observations
+            .windows(2)
+            .map(|pair| match (pair[0], pair[1]) {
+                (Some(first), Some(second)) => judge_order(first, second),
+                _ => Verdict::Inconclusive,
+            });
+        let verdict = verdicts.max().unwrap_or(Verdict::Inconclusive);
+        let evidence = observations
             .iter()
-            .map(|point| (point, point.sight(seen)))
+            .flatten()
+            .map(|observation| observation.seq)
             .collect();
-        let saw = sights.iter().map(|(point, sight)| match sight {
-            Some(sight) => format!("{point} at {}", human(sight.at.since(seen.window.from))),
-            None => format!("{point} was not seen"),
-        });
-        let saw = saw.collect::<Vec<_>>().join(", ");
-        let pairs = sights.windows(2).map(|pair| match (pair[0].1, pair[1].1) {
-            (Some(first), Some(second)) => between(first, second),
-            _ => Verdict::Inconclusive,
-        });
-        let verdict = pairs.max().unwrap_or(Verdict::Inconclusive);
-        let evidence = sights
-            .iter()
-            .filter_map(|(_, sight)| sight.map(|sight| sight.seq))
-            .collect();
-        vec![Judgement {
-            name: "order".into(),
-            verdict,
-            wanted: self.describe(),
-            saw,
-            evidence,
-        }]
+
+        let conclusion = Conclusion::new(verdict, descriptions.join(", ")).with_evidence(evidence);
+        vec![conclusion.into_judgement("order", self.describe())]
     }
 }
 
 impl Point {
-    /// When it was first seen in the step.
-    fn sight(&self, seen: &Seen<'_>) -> Option<Sight> {
-        let (node, window) = (seen.node(&self.node), seen.window);
-        match self.what {
-            What::Member(moment) => {
-                let lives = seen
-                    .state
-                    .lives
-                    .values()
-                    .filter(|life| life.is_on(&node))
-                    .filter_map(|life| life.sight(moment));
-                lives
-                    .filter(|sight| window.holds(sight.at))
-                    .min_by_key(|sight| sight.at)
-            }
-            What::Node(step) => {
-                let all = seen.state.nodes.get(&node)?.moments.iter();
-                let own = all.filter(|(what, at, _)| *what == step && window.holds(*at));
-                own.min_by_key(|(_, at, _)| *at).map(|(_, at, seq)| Sight {
-                    at: *at,
-                    unsure: unsure(step),
-                    seq: *seq,
-                })
-            }
+    /// When it was first observed during the task.
+    fn first_observation(&self, context: &Seen<'_>) -> Option<Sight> {
+        let node = context.node_name(&self.node);
+        let observations = match self.milestone {
+            Milestone::Member(moment) => observations_of_members(context, &node, moment),
+            Milestone::Node(step) => observations_of_node(context, &node, step),
+        };
+
+        observations
+            .into_iter()
+            .filter(|observation| context.window.contains(observation.at))
+            .min_by_key(|observation| observation.at)
+    }
+
+    fn describe_observation(&self, observation: Option<Sight>, task_start: Stamp) -> String {
+        match observation {
+            Some(observation) => format!("{self} at {}", human(observation.at.since(task_start))),
+            None => format!("{self} was not seen"),
         }
     }
 }
 
-/// Each moment may be earlier than its sample.
-fn between(first: Sight, second: Sight) -> Verdict {
-    let earliest = |sight: Sight| {
-        sight
-            .at
-            .mono
-            .saturating_sub(u64::try_from(sight.unsure.as_nanos()).unwrap_or(u64::MAX))
-    };
-    Verdict::of(
-        earliest(first) > second.at.mono,
-        first.at.mono <= earliest(second),
-    )
+fn observations_of_members(context: &Seen<'_>, node: &str, moment: Moment) -> Vec<Sight> {
+    context
+        .state
+        .lives
+        .values()
+        .filter(|member| member.is_on(node))
+        .filter_map(|member| member.sight(moment))
+        .collect()
 }
 
-/// How much earlier it may be than its sample: the API server is asked every 250 ms; other moments have their own timestamps.
-fn unsure(step: Step) -> Duration {
+fn observations_of_node(context: &Seen<'_>, node: &str, step: Step) -> Vec<Sight> {
+    let Some(node) = context.state.nodes.get(node) else {
+        return Vec::new();
+    };
+
+    node.moments
+        .iter()
+        .filter(|(reached, ..)| *reached == step)
+        .map(|&(_, time, seq)| Sight {
+            at: time,
+            unsure: observation_delay(step),
+            seq,
+        })
+        .collect()
+}
+
+/// How much earlier a step may be than its event: the API server is asked every 250 ms; the other steps have exact timestamps.
+fn observation_delay(step: Step) -> Duration {
     match step {
         Step::Registered | Step::Ready => Duration::from_millis(500),
         Step::KubeadmStarted | Step::KubeadmFinished | Step::KubeletCertificate => {
@@ -219,89 +249,98 @@ fn unsure(step: Step) -> Duration {
     }
 }
 
+/// Whether `first` happened before `second`. Each may be earlier than its observation, so the order of close ones is unknown.
+fn judge_order(first: Sight, second: Sight) -> Verdict {
+    let is_certainly_later = earliest_mono(first) > second.at.mono;
+    let is_certainly_earlier = first.at.mono <= earliest_mono(second);
+    Verdict::of(is_certainly_later, is_certainly_earlier)
+}
+
+/// The earliest time at which it may have happened, on the monotonic clock.
+fn earliest_mono(observation: Sight) -> u64 {
+    let delay = u64::try_from(observation.unsure.as_nanos()).unwrap_or(u64::MAX);
+    observation.at.mono.saturating_sub(delay)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::event::MemberId;
-    use crate::expect::registry::test;
+    use crate::expect::fixture::{assert_judgement, at_ms, between_ms, judge_first};
     use crate::state::{ClusterState, Life};
-    use crate::sys::clock::Stamp;
 
-    fn at(ms: u64) -> Stamp {
-        Stamp {
-            mono: ms * 1_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
+    /// An observation of something that may have happened up to 100 ms earlier.
+    fn observed_at(ms: u64) -> Sight {
+        Sight {
+            at: at_ms(ms),
+            unsure: Duration::from_millis(100),
+            seq: ms,
         }
     }
 
-    fn judged(promoted: u64, announced: Option<u64>, unsure: u64) -> (Verdict, String) {
-        let mut record = ClusterState::default();
-        let sight = |ms| Sight {
-            at: at(ms),
-            unsure: Duration::from_millis(unsure),
-            seq: ms,
-        };
+    /// Judges `[cp2 promoted, cp3 announced, cp3 ready]` in a task from 1 s to 20 s. `cp3` is Ready at 19 s.
+    fn judge(promoted_ms: u64, announced_ms: Option<u64>) -> Judgement {
         let second = Life {
             name: "master-2".into(),
             node: Some("joinder-control-plane-2".into()),
-            moments: [(Moment::Promoted, sight(promoted))].into(),
+            moments: [(Moment::Promoted, observed_at(promoted_ms))].into(),
         };
-        let third = Life {
-            name: String::new(),
+        let mut third = Life {
             node: Some("joinder-control-plane-3".into()),
-            moments: announced
-                .map(|ms| (Moment::Announced, sight(ms)))
-                .into_iter()
-                .collect(),
+            ..Life::default()
         };
-        record.lives = [(MemberId(2), second), (MemberId(3), third)].into();
-        let node = record
+        if let Some(ms) = announced_ms {
+            third.moments.insert(Moment::Announced, observed_at(ms));
+        }
+
+        let mut state = ClusterState::default();
+        state.lives = [(MemberId(2), second), (MemberId(3), third)].into();
+        let node = state
             .nodes
             .entry("joinder-control-plane-3".into())
             .or_default();
-        node.moments = vec![(Step::Ready, at(1), 1), (Step::Ready, at(19_000), 9)];
-        let wanted = Moments(
-            ["cp2 promoted", "cp3 announced", "cp3 ready"]
-                .map(|text| text.parse().expect("a moment"))
-                .into(),
-        );
-        let judgement = test::judge(&wanted, &record, (at(1_000), at(20_000))).remove(0);
-        (judgement.verdict, judgement.saw)
+        node.moments = vec![(Step::Ready, at_ms(1), 1), (Step::Ready, at_ms(19_000), 9)];
+
+        let points = ["cp2 promoted", "cp3 announced", "cp3 ready"]
+            .map(|text| text.parse().expect("a moment"));
+        judge_first(
+            &ExpectedOrder(points.into()),
+            &state,
+            between_ms(1_000, 20_000),
+            &[],
+        )
     }
 
     #[test]
     fn moments_in_order_pass_and_others_fail() {
-        let (verdict, saw) = judged(5_000, Some(6_000), 100);
-        assert_eq!(
-            (verdict, saw.as_str()),
-            (
-                Verdict::Pass,
-                "cp2 promoted at 4.0s, cp3 announced at 5.0s, cp3 ready at 18.0s"
-            )
+        assert_judgement(
+            &judge(5_000, Some(6_000)),
+            Verdict::Pass,
+            "cp2 promoted at 4.0s, cp3 announced at 5.0s, cp3 ready at 18.0s",
         );
-        assert_eq!(judged(6_200, Some(6_000), 100).0, Verdict::Fail);
+        assert_eq!(judge(6_200, Some(6_000)).verdict, Verdict::Fail);
         assert_eq!(
-            judged(6_000, Some(19_900), 100).0,
+            judge(6_000, Some(19_900)).verdict,
             Verdict::Fail,
             "the last two"
         );
     }
 
     #[test]
-    fn moments_that_are_too_close_or_were_not_seen_decide_nothing() {
+    fn moments_that_are_too_close_or_missing_are_inconclusive() {
         assert_eq!(
-            judged(6_050, Some(6_000), 100).0,
+            judge(6_050, Some(6_000)).verdict,
             Verdict::Inconclusive,
             "it may have been before"
         );
         assert_eq!(
-            judged(5_950, Some(6_000), 100).0,
+            judge(5_950, Some(6_000)).verdict,
             Verdict::Inconclusive,
             "it may have been after"
         );
-        assert_eq!(judged(5_000, None, 100).0, Verdict::Inconclusive);
+        assert_eq!(judge(5_000, None).verdict, Verdict::Inconclusive);
         assert_eq!(
-            judged(500, Some(6_000), 100).0,
+            judge(500, Some(6_000)).verdict,
             Verdict::Inconclusive,
             "it was before the step"
         );
@@ -314,17 +353,17 @@ mod tests {
             point,
             Point {
                 node: Pick::ControlPlane(2),
-                what: What::Member(Moment::Promoted)
+                milestone: Milestone::Member(Moment::Promoted)
             }
         );
         assert_eq!(point.to_string(), "cp2 promoted");
-        for (text, why) in [
+        for (text, expected) in [
             ("cp2", "as in `cp2 promoted`"),
             ("cp2 elected", "these are: kubeadm-started"),
             ("x promoted", "is not a selector"),
         ] {
-            let said = text.parse::<Point>().expect_err(text);
-            assert!(said.contains(why), "{said}");
+            let error = text.parse::<Point>().expect_err(text).to_string();
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

@@ -5,20 +5,22 @@ use std::time::Duration;
 use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use thiserror::Error;
 
-use super::{Ask, Check, Expectation, Seen, noise};
+use super::{Ask, Check, Conclusion, Expectation, Seen, noise};
+use crate::agent::AgentError;
 use crate::cluster::deployment::{APPLY, REMOVE};
 use crate::cluster::node::path;
-use crate::event::{Evidence, Judgement, Verdict};
+use crate::event::{Evidence, Judgement};
+use crate::step::StepError;
 use crate::sys::clock::{Stamp, human};
+use crate::sys::time_range::DurationRange;
 use crate::workflow::{Compare, Span, When};
 
-/// How long it may take by default.
-const LIMIT: Duration = Duration::from_mins(1);
-/// Time limit of one command.
-const COMMAND: Duration = Duration::from_secs(30);
+const DEFAULT_TIMEOUT: Duration = Duration::from_mins(1);
+const SCRIPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Waits only a few seconds, so that the whole check is retried with the current state.
-const AVAILABLE: &str =
+const WAIT_UNTIL_AVAILABLE: &str =
     r#"kubectl --kubeconfig "$1" wait --for=condition=Available "deployment/$2" --timeout=3s 2>&1"#;
 
 /// Checks that the cluster still works: a new Deployment becomes available.
@@ -41,9 +43,60 @@ pub struct Progress {
     pub when: Option<When>,
 }
 
+/// Why a script could not be run, or has failed.
+#[derive(Debug, Error)]
+enum ScriptError {
+    #[error(transparent)]
+    NoCluster(#[from] StepError),
+    #[error("{answers}")]
+    NoApiServer { answers: String },
+    #[error(transparent)]
+    Failed(#[from] AgentError),
+}
+
 impl Progress {
-    fn limit(&self) -> Duration {
-        self.within.map_or(LIMIT, |within| within.0)
+    fn timeout(&self) -> Duration {
+        self.within.map_or(DEFAULT_TIMEOUT, |within| within.0)
+    }
+
+    fn conclude(&self, context: &Seen<'_>) -> Conclusion {
+        let last_attempt = context.last_evidence(|evidence| match evidence {
+            Evidence::Deployment { available, after } => Some((available, *after)),
+            _ => None,
+        });
+
+        match last_attempt {
+            None => Conclusion::inconclusive("nobody tried"),
+            Some((Ok(()), waited)) => self.judge_time(
+                context,
+                waited,
+                format!("available after {}", human(waited)),
+            ),
+            Some((Err(error), waited)) => {
+                // It would have taken longer than the timeout.
+                let beyond_timeout =
+                    context.state.extended(self.timeout()) + Duration::from_millis(1);
+                let actual = format!("not available after {}: {error}", human(waited));
+                self.judge_time(context, waited.max(beyond_timeout), actual)
+            }
+        }
+    }
+
+    fn judge_time(&self, context: &Seen<'_>, took: Duration, actual: String) -> Conclusion {
+        let bounds = Compare {
+            equals: None,
+            min: None,
+            max: Some(Span(self.timeout())),
+        };
+        let noise = context.noise();
+
+        let verdict = noise::judge_duration(
+            context.state,
+            &bounds,
+            DurationRange::exactly(took),
+            noise.is_some(),
+        );
+        Conclusion::new(verdict, actual).with_noise(noise.as_ref())
     }
 }
 
@@ -53,88 +106,73 @@ impl Expectation for Progress {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        if at.nodes.is_etcd_alone() {
-            at.wrong("there are no Deployments, because this cluster has only etcd");
+    fn check(&self, context: &mut Check<'_, '_>) {
+        if context.nodes.is_etcd_alone() {
+            context.report("there are no Deployments, because this cluster has only etcd");
         }
-        if self.limit().is_zero() {
-            at.key("within")
-                .wrong("no Deployment becomes available immediately");
+        if self.timeout().is_zero() {
+            context
+                .at_key("within")
+                .report("no Deployment becomes available immediately");
         }
     }
 
     fn describe(&self) -> String {
         format!(
             "a new Deployment is available within {}",
-            human(self.limit())
+            human(self.timeout())
         )
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
-        // a new name for each task, because an existing Deployment would be available immediately
-        let name = format!("progress-{}", ask.task);
+    async fn gather(&self, context: &Ask<'_>) {
+        // A new name for each task, because an existing Deployment would be available immediately.
+        let deployment = format!("progress-{}", context.task_index);
+
         let began = Stamp::now();
-        let sample = async || {
-            (
-                run(ask, &[APPLY, AVAILABLE], &name).await,
-                Stamp::now().since(began),
+        let (result, waited) = context
+            .sample_until(
+                self.timeout(),
+                async || {
+                    let result =
+                        run_scripts(context, &[APPLY, WAIT_UNTIL_AVAILABLE], &deployment).await;
+                    (result, Stamp::now().since(began))
+                },
+                |(result, _)| result.is_ok(),
             )
-        };
-        let (available, after) = ask
-            .until(self.limit(), sample, |(available, _)| available.is_ok())
             .await;
-        // without an API server it cannot be deleted; `delete` removes the whole cluster anyway
-        let _ = run(ask, &[REMOVE], &name).await;
-        ask.publish(Evidence::Deployment { available, after });
+
+        // Without an API server it cannot be deleted; `delete` removes the whole cluster anyway.
+        let _ = run_scripts(context, &[REMOVE], &deployment).await;
+
+        context.publish(Evidence::Deployment {
+            available: result.map_err(|error| error.to_string()),
+            after: waited,
+        });
     }
 
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let judgement = |verdict, saw| {
-            vec![Judgement {
-                name: "progress".into(),
-                verdict,
-                wanted: self.describe(),
-                saw,
-                evidence: Vec::new(),
-            }]
-        };
-        let found = seen.last(|e| {
-            if let Evidence::Deployment { available, after } = e {
-                Some((available, *after))
-            } else {
-                None
-            }
-        });
-        let Some((available, after)) = found else {
-            return judgement(Verdict::Inconclusive, "nobody tried".into());
-        };
-        let noise = seen.state.measures.noise(seen.window.from, seen.window.to);
-        let bounds = Compare {
-            equals: None,
-            min: None,
-            max: Some(Span(self.limit())),
-        };
-        let (took, saw) = match available {
-            Ok(()) => (after, format!("available after {}", human(after))),
-            // it would have taken longer than the limit
-            Err(why) => (
-                after.max(seen.state.extended(self.limit()) + Duration::from_millis(1)),
-                format!("not available after {}: {why}", human(after)),
-            ),
-        };
-        let verdict = noise::bound(seen.state, &bounds, (took, took), noise.is_some());
-        judgement(verdict, noise::mention(saw, verdict, noise.as_ref()))
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        vec![
+            self.conclude(context)
+                .into_judgement("progress", self.describe()),
+        ]
     }
 }
 
 /// Runs scripts in a control plane whose API server is ready, until the first failure.
-async fn run(ask: &Ask<'_>, scripts: &[&str], name: &str) -> Result<(), String> {
-    let cluster = ask.world.cluster().map_err(|e| e.to_string())?;
-    let node = cluster.serving().await?;
+async fn run_scripts(
+    context: &Ask<'_>,
+    scripts: &[&str],
+    deployment: &str,
+) -> Result<(), ScriptError> {
+    let cluster = context.world.cluster()?;
+    let node = cluster
+        .serving()
+        .await
+        .map_err(|answers| ScriptError::NoApiServer { answers })?;
+
     for script in scripts {
-        node.script(script, &[path::ADMIN_CONF, name], COMMAND)
-            .await
-            .map_err(|e| e.to_string())?;
+        node.script(script, &[path::ADMIN_CONF, deployment], SCRIPT_TIMEOUT)
+            .await?;
     }
     Ok(())
 }
@@ -142,52 +180,56 @@ async fn run(ask: &Ask<'_>, scripts: &[&str], name: &str) -> Result<(), String> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::EtcdMetrics;
-    use crate::expect::registry::test;
+    use crate::event::Verdict;
+    use crate::expect::fixture::{
+        assert_judgement, at_second, between_seconds, judge_first, record_fsync_time, seconds,
+    };
     use crate::state::ClusterState;
 
-    #[test]
-    fn a_deployment_is_available_in_time_too_late_or_not_at_all() {
-        let at = |s: u64| Stamp {
-            mono: s * 1_000_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        };
-        let wanted = Progress {
-            within: Some(Span(Duration::from_secs(10))),
+    fn within_ten_seconds() -> Progress {
+        Progress {
+            within: Some(seconds(10)),
             when: None,
-        };
-        let judge = |state: &ClusterState, available: Result<(), String>, after| {
-            let evidence = [Evidence::Deployment {
-                available,
-                after: Duration::from_secs(after),
-            }];
-            test::judge_with(&wanted, state, (at(5), at(60)), &evidence).remove(0)
-        };
-        let quiet = ClusterState::default();
-        assert_eq!(judge(&quiet, Ok(()), 10).verdict, Verdict::Pass);
-        assert_eq!(judge(&quiet, Ok(()), 11).verdict, Verdict::Fail);
-        let never = judge(&quiet, Err("timed out".into()), 10);
-        assert_eq!(
-            (never.verdict, never.saw.as_str()),
-            (Verdict::Fail, "not available after 10.0s: timed out")
+        }
+    }
+
+    fn judge(state: &ClusterState, available: Result<(), String>, after_seconds: u64) -> Judgement {
+        let evidence = [Evidence::Deployment {
+            available,
+            after: Duration::from_secs(after_seconds),
+        }];
+        judge_first(
+            &within_ten_seconds(),
+            state,
+            between_seconds(5, 60),
+            &evidence,
+        )
+    }
+
+    #[test]
+    fn a_deployment_must_be_available_in_time() {
+        let state = ClusterState::default();
+        assert_eq!(judge(&state, Ok(()), 10).verdict, Verdict::Pass);
+        assert_eq!(judge(&state, Ok(()), 11).verdict, Verdict::Fail);
+        assert_judgement(
+            &judge(&state, Err("timed out".into()), 10),
+            Verdict::Fail,
+            "not available after 10.0s: timed out",
         );
+    }
+
+    #[test]
+    fn is_inconclusive_on_a_busy_machine_and_without_an_attempt() {
         let mut busy = ClusterState::default();
-        busy.measures.metrics(
-            "cp-1",
-            at(1),
-            &EtcdMetrics {
-                fsync_p99: Some(2.0),
-                ..EtcdMetrics::default()
-            },
+        record_fsync_time(&mut busy, at_second(1), 2.0);
+        assert_eq!(judge(&busy, Ok(()), 11).verdict, Verdict::Inconclusive);
+
+        let without_attempt = judge_first(
+            &within_ten_seconds(),
+            &ClusterState::default(),
+            between_seconds(0, 60),
+            &[],
         );
-        assert_eq!(
-            judge(&busy, Ok(()), 11).verdict,
-            Verdict::Inconclusive,
-            "the machine may be why"
-        );
-        assert_eq!(
-            test::judge(&wanted, &quiet, (at(0), at(60)))[0].verdict,
-            Verdict::Inconclusive
-        );
+        assert_eq!(without_attempt.verdict, Verdict::Inconclusive);
     }
 }

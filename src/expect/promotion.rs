@@ -3,11 +3,12 @@
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::join_results::ends;
-use super::{Check, Expectation, Seen, StepKind, noise};
-use crate::event::{Judgement, Moment, Verdict};
-use crate::state::{ClusterState, Life, Noise};
-use crate::sys::clock::{Stamp, human};
+use super::join_results::ended_joins;
+use super::{Check, Conclusion, Expectation, Seen, StepKind, noise};
+use crate::event::{Judgement, Moment};
+use crate::state::{Life, Noise, Sight};
+use crate::sys::clock::human;
+use crate::sys::time_range::DurationRange;
 use crate::workflow::{Compare, Span, When};
 
 /// How long each learner takes to become a voter.
@@ -55,6 +56,42 @@ impl Promotion {
             max: self.max,
         }
     }
+
+    fn judge_learner(
+        &self,
+        learner: &Life,
+        context: &Seen<'_>,
+        noise: Option<&Noise>,
+    ) -> Conclusion {
+        let (start_moment, start_verb) = match self.from {
+            PromotionStart::Announced => (Moment::Announced, "was added"),
+            PromotionStart::Started => (Moment::Started, "started"),
+        };
+
+        let Some(start) = learner.sight(start_moment) else {
+            return Conclusion::fail("it never started");
+        };
+        let Some(promoted) = learner.sight(Moment::Promoted) else {
+            let waited = human(context.window.to.since(start.at));
+            return Conclusion::fail(format!("still a learner {waited} after it {start_verb}"))
+                .with_evidence(vec![start.seq]);
+        };
+
+        // Missed samples already widen the range, so only a slow disk counts as busy.
+        let possible = possible_duration(start, promoted);
+        let had_slow_disk = noise.is_some_and(|noise| noise.slow_disk);
+        let verdict = noise::judge_duration(context.state, &self.bounds(), possible, had_slow_disk);
+
+        let actual = format!(
+            "{} ({} to {})",
+            human(promoted.at.since(start.at)),
+            human(possible.min),
+            human(possible.max)
+        );
+        Conclusion::new(verdict, actual)
+            .with_noise(noise)
+            .with_evidence(vec![start.seq, promoted.seq])
+    }
 }
 
 impl Expectation for Promotion {
@@ -62,20 +99,22 @@ impl Expectation for Promotion {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        if !matches!(
-            at.step,
+    fn check(&self, context: &mut Check<'_, '_>) {
+        let may_add_learners = matches!(
+            context.step,
             StepKind::Join(_) | StepKind::Scale | StepKind::Member | StepKind::Group
-        ) {
-            at.wrong_with(
+        );
+        if !may_add_learners {
+            context.report_with_help(
                 "`promotion` is about learners that this task adds",
                 "move it to a task with join, scale, member or group",
             );
         }
+
         if self.min.is_none() && self.max.is_none() {
-            at.wrong_with("`promotion` expects nothing", "add min or max");
+            context.report_with_help("`promotion` expects nothing", "add min or max");
         } else {
-            at.bounds("min", Some(self.bounds()));
+            context.check_bounds("min", Some(self.bounds()));
         }
     }
 
@@ -84,70 +123,78 @@ impl Expectation for Promotion {
             PromotionStart::Announced => "announced",
             PromotionStart::Started => "started",
         };
-        let min = self.min.map(|min| format!(", at least {min}"));
-        let max = self.max.map(|max| format!(", at most {max}"));
-        format!(
-            "from {start} to voter{}{}",
-            min.unwrap_or_default(),
-            max.unwrap_or_default()
-        )
+
+        let mut parts = vec![format!("from {start} to voter")];
+        if let Some(min) = self.min {
+            parts.push(format!("at least {min}"));
+        }
+        if let Some(max) = self.max {
+            parts.push(format!("at most {max}"));
+        }
+        parts.join(", ")
     }
 
-    /// Judges each member that was added or promoted in the step.
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let (record, window) = (seen.state, seen.window);
-        let within = |life: &&Life, moment| {
-            life.sight(moment)
-                .is_some_and(|sight| window.holds(sight.at))
-        };
-        let noise = record.measures.noise(window.from, window.to);
-        let learners = record
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        let learners: Vec<&Life> = context
+            .state
             .lives
             .values()
-            .filter(|life| within(life, Moment::Announced) || within(life, Moment::Promoted));
-        let mut all: Vec<Judgement> = learners
-            .map(|life| one(self, record, life, window.to, noise.as_ref()))
+            .filter(|member| was_added_or_promoted_in_task(member, context))
             .collect();
-        if all.is_empty() {
-            let saw = "no learner was seen in this step".to_owned();
-            let name = "promotion".into();
-            return vec![Judgement {
-                name,
-                verdict: Verdict::Inconclusive,
-                wanted: self.describe(),
-                saw,
-                evidence: Vec::new(),
-            }];
+        if learners.is_empty() {
+            let conclusion = Conclusion::inconclusive("no learner was seen in this step");
+            return vec![conclusion.into_judgement("promotion", self.describe())];
         }
 
-        for node in joined_unobserved(seen) {
-            let (name, saw) = (
-                format!("promotion {node}"),
-                "it joined, but its member was never seen as a learner".to_owned(),
-            );
-            all.push(Judgement {
-                name,
-                verdict: Verdict::Inconclusive,
-                wanted: self.describe(),
-                saw,
-                evidence: Vec::new(),
-            });
+        let noise = context.noise();
+        let mut judgements = Vec::new();
+        for learner in learners {
+            let name = match learner.name.as_str() {
+                "" => "a member without a name",
+                name => name,
+            };
+            let conclusion = self.judge_learner(learner, context, noise.as_ref());
+            judgements
+                .push(conclusion.into_judgement(format!("promotion {name}"), self.describe()));
         }
-        all
+
+        for node in nodes_with_unobserved_learner(context) {
+            let conclusion =
+                Conclusion::inconclusive("it joined, but its member was never seen as a learner");
+            judgements
+                .push(conclusion.into_judgement(format!("promotion {node}"), self.describe()));
+        }
+        judgements
     }
 }
 
+fn was_added_or_promoted_in_task(member: &Life, context: &Seen<'_>) -> bool {
+    [Moment::Announced, Moment::Promoted]
+        .into_iter()
+        .filter_map(|moment| member.sight(moment))
+        .any(|observation| context.window.contains(observation.at))
+}
+
+/// Each moment may be earlier than its sample. An earlier start makes the time longer, an earlier end makes it shorter.
+fn possible_duration(start: Sight, end: Sight) -> DurationRange {
+    let between_samples = end.at.since(start.at);
+    DurationRange::new(
+        between_samples.saturating_sub(end.unsure),
+        between_samples + start.unsure,
+    )
+}
+
 /// The control planes that joined in the step, although no sample has shown a learner of theirs.
-fn joined_unobserved<'a>(seen: &Seen<'a>) -> Vec<&'a str> {
+fn nodes_with_unobserved_learner<'a>(context: &Seen<'a>) -> Vec<&'a str> {
     let mut nodes = Vec::new();
-    for (node, runs) in ends(seen.state, seen.window) {
+    for (node, runs) in ended_joins(context) {
         let has_joined = runs.last().is_some_and(|run| run.passed());
-        let is_control_plane = seen
+        let is_control_plane = context
             .state
             .nodes
             .get(node)
             .is_some_and(|node| node.has_member);
-        let was_learner = seen
+        let was_learner = context
             .state
             .moments(node)
             .is_some_and(|moments| moments.contains_key(&Moment::Announced));
@@ -159,227 +206,152 @@ fn joined_unobserved<'a>(seen: &Seen<'a>) -> Vec<&'a str> {
     nodes
 }
 
-/// Each moment may be earlier than its sample by up to the sampling interval; if that could change the verdict, it is inconclusive.
-fn one(
-    wanted: &Promotion,
-    record: &ClusterState,
-    life: &Life,
-    to: Stamp,
-    noise: Option<&Noise>,
-) -> Judgement {
-    let moment = match wanted.from {
-        PromotionStart::Announced => Moment::Announced,
-        PromotionStart::Started => Moment::Started,
-    };
-    let who = if life.name.is_empty() {
-        "a member without a name"
-    } else {
-        life.name.as_str()
-    };
-    let judgement = |verdict, saw: String, evidence| {
-        let name = format!("promotion {who}");
-        Judgement {
-            name,
-            verdict,
-            wanted: wanted.describe(),
-            saw,
-            evidence,
-        }
-    };
-    let Some(start) = life.sight(moment) else {
-        return judgement(Verdict::Fail, "it never started".into(), Vec::new());
-    };
-    let Some(end) = life.sight(Moment::Promoted) else {
-        let event = if wanted.from == PromotionStart::Started {
-            "started"
-        } else {
-            "was added"
-        };
-        let saw = format!(
-            "still a learner {} after it {event}",
-            human(to.since(start.at))
-        );
-        return judgement(Verdict::Fail, saw, vec![start.seq]);
-    };
-    let took = end.at.since(start.at);
-    let evidence = vec![start.seq, end.seq];
-    // An earlier start makes the time longer, an earlier end makes it shorter.
-    let (least, most) = (took.saturating_sub(end.unsure), took + start.unsure);
-    let verdict = noise::bound(
-        record,
-        &wanted.bounds(),
-        (least, most),
-        noise.is_some_and(|noise| noise.slow_disk),
-    );
-    let saw = format!("{} ({} to {})", human(took), human(least), human(most));
-    judgement(verdict, noise::mention(saw, verdict, noise), evidence)
-}
-
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
-    use crate::event::{EtcdSample, Member, MemberId};
-    use crate::expect::registry::test;
+    use crate::event::{EtcdSample, Member, Verdict};
+    use crate::expect::fixture::{
+        assert_judgement, assert_mentions, at_ms, between_ms, empty_sample, judge_first,
+        record_fsync_time, seconds, voter,
+    };
+    use crate::state::ClusterState;
 
-    fn at(ms: u64) -> Stamp {
-        Stamp {
-            mono: ms * 1_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    /// A record of one learner that was added at 1 s and promoted at `promoted`, with samples at this interval.
-    fn record(promoted: Option<u64>, gap: u64) -> ClusterState {
-        let mut record = ClusterState::default();
-        let mut see = |seq, ms, name: &str, learner| {
-            let members = Some(vec![Member {
-                id: MemberId(2),
-                name: name.into(),
-                peer_urls: vec![],
-                learner,
-            }]);
-            let sample = EtcdSample {
-                seen: at(ms),
-                members,
-                status: None,
-                error: None,
-                gap_ms: Some(gap),
-                looks: 1,
-                missed: 0,
-            };
-            record.sample(seq, "cp-1", &sample);
+    /// A state with one learner that was added at 1 s and started at 2 s.
+    fn state_with_learner(promoted_ms: Option<u64>, sample_interval_ms: u64) -> ClusterState {
+        let started = Member {
+            learner: true,
+            ..voter(2)
         };
-        see(1, 1_000, "", true);
-        see(2, 2_000, "cp-2", true);
-        if let Some(ms) = promoted {
-            see(3, ms, "cp-2", false);
+        let added = Member {
+            name: String::new(),
+            ..started.clone()
+        };
+        let mut changes = vec![(1_000, added), (2_000, started)];
+        if let Some(ms) = promoted_ms {
+            changes.push((ms, voter(2)));
         }
-        record
+
+        let mut state = ClusterState::default();
+        for (seq, (ms, member)) in (1..).zip(changes) {
+            let sample = EtcdSample {
+                members: Some(vec![member]),
+                gap_ms: Some(sample_interval_ms),
+                ..empty_sample(at_ms(ms))
+            };
+            state.sample(seq, "cp-1", &sample);
+        }
+        state
     }
 
-    fn verdict(record: &ClusterState, min: u64, max: u64) -> (Verdict, String) {
-        let bound = |s| Some(Span(Duration::from_secs(s)));
-        let wanted = Promotion {
+    fn state_with_missed_samples(sample_interval_ms: u64) -> ClusterState {
+        let mut state = state_with_learner(Some(4_000), sample_interval_ms);
+        let sample = EtcdSample {
+            missed: 9,
+            ..empty_sample(at_ms(3_000))
+        };
+        state.measures.looked("cp-1", &sample);
+        state
+    }
+
+    fn judge(state: &ClusterState, min_seconds: u64, max_seconds: u64) -> Judgement {
+        let expected = Promotion {
             from: PromotionStart::Announced,
-            min: bound(min),
-            max: bound(max),
+            min: Some(seconds(min_seconds)),
+            max: Some(seconds(max_seconds)),
             when: None,
         };
-        let judged = test::judge(&wanted, record, (at(0), at(60_000))).remove(0);
-        (judged.verdict, judged.saw)
+        judge_first(&expected, state, between_ms(0, 60_000), &[])
+    }
+
+    fn judge_upper_bound(state: &ClusterState, max_seconds: u64) -> Judgement {
+        let expected = Promotion {
+            from: PromotionStart::Announced,
+            min: None,
+            max: Some(seconds(max_seconds)),
+            when: None,
+        };
+        judge_first(&expected, state, between_ms(500, 60_000), &[])
     }
 
     #[test]
-    fn passes_and_fails_by_the_clock_from_announced() {
-        assert_eq!(
-            verdict(&record(Some(4_000), 100), 0, 5),
-            (Verdict::Pass, "3.0s (2.9s to 3.1s)".into())
-        );
-        assert_eq!(verdict(&record(Some(9_000), 100), 0, 5).0, Verdict::Fail);
-        assert_eq!(
-            verdict(&record(Some(4_000), 100), 4, 5).0,
+    fn the_time_counts_from_the_announcement() {
+        let fast = state_with_learner(Some(4_000), 100);
+        assert_judgement(&judge(&fast, 0, 5), Verdict::Pass, "3.0s (2.9s to 3.1s)");
+        assert_eq!(judge(&fast, 4, 5).verdict, Verdict::Fail, "too fast");
+
+        let slow = state_with_learner(Some(9_000), 100);
+        assert_eq!(judge(&slow, 0, 5).verdict, Verdict::Fail);
+
+        let never = state_with_learner(None, 100);
+        assert_judgement(
+            &judge(&never, 0, 5),
             Verdict::Fail,
-            "too fast"
-        );
-        assert_eq!(
-            verdict(&record(None, 100), 0, 5),
-            (
-                Verdict::Fail,
-                "still a learner 59.0s after it was added".into()
-            )
+            "still a learner 59.0s after it was added",
         );
     }
 
     #[test]
     fn missed_samples_make_it_inconclusive_only_where_they_could_change_it() {
-        // samples were 2 s apart, so it took 1 to 5 s
-        let noisy = |gap| {
-            let mut noisy = record(Some(4_000), gap);
-            let looks = EtcdSample {
-                seen: at(3_000),
-                members: None,
-                status: None,
-                error: None,
-                gap_ms: None,
-                looks: 1,
-                missed: 9,
-            };
-            noisy.measures.looked("cp-1", &looks);
-            noisy
-        };
-        let words = "9 of 13 samples of etcd on cp-1 could not be taken in time";
-        assert_eq!(
-            verdict(&noisy(2_000), 0, 4),
-            (
-                Verdict::Inconclusive,
-                format!("3.0s (1.0s to 5.0s); but {words}")
-            )
+        // The samples were 2 s apart, so it took 1 to 5 s.
+        let coarse = state_with_missed_samples(2_000);
+        let noise = "9 of 13 samples of etcd on cp-1 could not be taken in time";
+        assert_judgement(
+            &judge(&coarse, 0, 4),
+            Verdict::Inconclusive,
+            &format!("3.0s (1.0s to 5.0s); but {noise}"),
         );
-        assert_eq!(
-            verdict(&noisy(2_000), 0, 5),
-            (
-                Verdict::Pass,
-                format!("3.0s (1.0s to 5.0s); the verdict holds although {words}")
-            )
+        assert_judgement(
+            &judge(&coarse, 0, 5),
+            Verdict::Pass,
+            &format!("3.0s (1.0s to 5.0s); the verdict holds although {noise}"),
         );
+
+        let fine = state_with_missed_samples(100);
         assert_eq!(
-            verdict(&noisy(100), 0, 2).0,
+            judge(&fine, 0, 2).verdict,
             Verdict::Fail,
-            "at the best it was too long"
+            "even its minimum is too long"
         );
     }
 
     #[test]
     fn a_slow_disk_explains_a_long_time_and_no_short_one() {
-        let mut slow = record(Some(4_000), 100);
-        let metrics = crate::event::EtcdMetrics {
-            fsync_p99: Some(0.512),
-            ..Default::default()
-        };
-        slow.measures.metrics("cp-1", at(0), &metrics);
-        let wanted = |max| {
-            let max = Some(Span(Duration::from_secs(max)));
-            let wanted = Promotion {
-                from: PromotionStart::Announced,
-                min: None,
-                max,
-                when: None,
-            };
-            test::judge(&wanted, &slow, (at(500), at(60_000))).remove(0)
-        };
-        assert_eq!(wanted(30).verdict, Verdict::Pass, "far below");
-        assert_eq!(wanted(2).verdict, Verdict::Inconclusive);
-        assert!(
-            wanted(2).saw.contains("; but the disk was slow"),
-            "{}",
-            wanted(2).saw
+        let mut state = state_with_learner(Some(4_000), 100);
+        record_fsync_time(&mut state, at_ms(0), 0.512);
+
+        assert_eq!(
+            judge_upper_bound(&state, 30).verdict,
+            Verdict::Pass,
+            "far below"
         );
+
+        let too_long = judge_upper_bound(&state, 2);
+        assert_eq!(too_long.verdict, Verdict::Inconclusive);
+        assert_mentions(&too_long, "; but the disk was slow");
     }
 
     #[test]
     fn is_inconclusive_where_the_sampling_interval_could_change_it() {
         assert_eq!(
-            verdict(&record(Some(5_900), 200), 0, 5).0,
+            judge(&state_with_learner(Some(5_900), 200), 0, 5).verdict,
             Verdict::Inconclusive
         );
         assert_eq!(
-            verdict(&record(Some(6_100), 200), 0, 5).0,
+            judge(&state_with_learner(Some(6_100), 200), 0, 5).verdict,
             Verdict::Inconclusive
         );
         assert_eq!(
-            verdict(&record(Some(4_000), 200), 0, 5).0,
+            judge(&state_with_learner(Some(4_000), 200), 0, 5).verdict,
             Verdict::Pass,
             "far from the bound"
         );
         assert_eq!(
-            verdict(&record(Some(4_000), 3_000), 2, 5).0,
+            judge(&state_with_learner(Some(4_000), 3_000), 2, 5).verdict,
             Verdict::Inconclusive,
             "could be anything"
         );
         assert_eq!(
-            verdict(&ClusterState::default(), 0, 5).0,
+            judge(&ClusterState::default(), 0, 5).verdict,
             Verdict::Inconclusive,
             "nothing was seen"
         );

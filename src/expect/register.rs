@@ -6,79 +6,108 @@ use crate::event::Op;
 use crate::state::{History, Register, RegisterCall};
 use crate::sys::clock::Stamp;
 
-/// A register's writes, prepared for queries.
-pub(super) struct Writes<'a> {
-    by_value: BTreeMap<u64, &'a RegisterCall>,
-    /// Acknowledged writes by end time; each entry is the one that started last until then.
-    latest: Vec<(Stamp, &'a RegisterCall)>,
-    whole: bool,
-}
-
-/// What is wrong with a value that was read.
+/// Why a read should not have returned its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Wrong {
-    /// It was already overwritten by this write, or it was missing after this write.
-    Superseded {
-        /// The write's value.
-        by: u64,
-        /// The write's event.
+pub(super) enum ReadAnomaly {
+    /// It returned an older value, or none, although this write had been acknowledged.
+    MissedWrite {
+        value: u64,
         seq: u64,
     },
-    /// It was never written.
-    Unwritten,
+    NeverWritten,
 }
 
-impl<'a> Writes<'a> {
-    pub(super) fn of(register: &'a Register) -> Self {
-        let writes = || register.calls.iter().filter(|call| call.op == Op::Write);
-        let by_value = writes()
-            .filter_map(|call| Some((call.value?, call)))
-            .collect();
-        let mut latest: Vec<(Stamp, &RegisterCall)> = writes()
-            .filter_map(|call| Some((call.ended?, call)))
-            .collect();
-        latest.sort_by_key(|(ended, _)| *ended);
-        for at in 1..latest.len() {
-            if latest[at - 1].1.began > latest[at].1.began {
-                latest[at].1 = latest[at - 1].1;
+/// Of the writes that were acknowledged until a time, the one that started last.
+struct NewestWrite<'a> {
+    until: Stamp,
+    write: &'a RegisterCall,
+}
+
+/// A register's writes, prepared to check reads against them.
+pub(super) struct RegisterWrites<'a> {
+    history: &'a History,
+    key: &'a str,
+    by_value: BTreeMap<u64, &'a RegisterCall>,
+    /// One entry for each acknowledgement, in their order.
+    newest_over_time: Vec<NewestWrite<'a>>,
+    has_forgotten_calls: bool,
+}
+
+impl<'a> RegisterWrites<'a> {
+    pub(super) fn new(history: &'a History, key: &'a str, register: &'a Register) -> Self {
+        let mut by_value = BTreeMap::new();
+        let mut newest_over_time = Vec::new();
+        for write in register.calls.iter().filter(|call| call.op == Op::Write) {
+            if let Some(value) = write.value {
+                by_value.insert(value, write);
+            }
+            if let Some(ended) = write.ended {
+                newest_over_time.push(NewestWrite {
+                    until: ended,
+                    write,
+                });
             }
         }
+
+        // A slow write may be acknowledged after one that started later.
+        newest_over_time.sort_by_key(|newest| newest.until);
+        for index in 1..newest_over_time.len() {
+            let previous = newest_over_time[index - 1].write;
+            if previous.began > newest_over_time[index].write.began {
+                newest_over_time[index].write = previous;
+            }
+        }
+
         Self {
+            history,
+            key,
             by_value,
-            latest,
-            whole: register.forgotten.is_none(),
+            newest_over_time,
+            has_forgotten_calls: register.forgotten.is_some(),
         }
     }
 
-    /// Of the writes acknowledged before `at`, the one that started last.
-    fn before(&self, at: Stamp) -> Option<&'a RegisterCall> {
-        let behind = self.latest.partition_point(|(ended, _)| *ended < at);
-        Some(self.latest[behind.checked_sub(1)?].1)
+    /// What is wrong if a read that started at this time returns this value.
+    pub(super) fn check_read(&self, value: Option<u64>, read_began: Stamp) -> Option<ReadAnomaly> {
+        let newest = self.newest_write_before(read_began);
+        let Some(value) = value else {
+            return newest.map(ReadAnomaly::missed);
+        };
+
+        let Some(origin) = self.by_value.get(&value) else {
+            let may_be_unrecorded =
+                self.has_forgotten_calls || self.history.unreported(self.key, value).is_some();
+            return if may_be_unrecorded {
+                None
+            } else {
+                Some(ReadAnomaly::NeverWritten)
+            };
+        };
+
+        match (origin.ended, newest) {
+            (Some(origin_ended), Some(newest)) if origin_ended < newest.began => {
+                Some(ReadAnomaly::missed(newest))
+            }
+            _ => None,
+        }
     }
 
-    /// What is wrong if a read that started at `began` returns this value.
-    pub(super) fn wrong(
-        &self,
-        history: &History,
-        key: &str,
-        value: Option<u64>,
-        began: Stamp,
-    ) -> Option<Wrong> {
-        let last = self.before(began);
-        let superseded = |write: &RegisterCall| Wrong::Superseded {
-            by: write.value.unwrap_or(0),
+    /// Of the writes that were acknowledged before this time, the one that started last.
+    fn newest_write_before(&self, time: Stamp) -> Option<&'a RegisterCall> {
+        let count = self
+            .newest_over_time
+            .partition_point(|newest| newest.until < time);
+        self.newest_over_time[..count]
+            .last()
+            .map(|newest| newest.write)
+    }
+}
+
+impl ReadAnomaly {
+    fn missed(write: &RegisterCall) -> Self {
+        Self::MissedWrite {
+            value: write.value.unwrap_or(0),
             seq: write.seq,
-        };
-        let Some(value) = value else {
-            return last.map(superseded);
-        };
-        match self.by_value.get(&value) {
-            Some(write) => last
-                .filter(|last| write.ended.is_some_and(|ended| ended < last.began))
-                .map(superseded),
-            // its write may not have been recorded
-            None if !self.whole || history.unreported(key, value).is_some() => None,
-            None => Some(Wrong::Unwritten),
         }
     }
 }

@@ -1,130 +1,22 @@
 //! `resources`: the resource use of nodes' components.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
-use std::fmt::Display;
-use std::str::FromStr;
+mod amount;
+mod unmeasured;
+
 use std::time::Duration;
 
 use async_trait::async_trait;
-use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use schemars::JsonSchema;
 use serde::Deserialize;
-use serde::de::{self, Deserializer};
 
-use super::unmeasured::{Coverage, Unmeasured};
-use super::{Ask, Check, Expectation, Over, Seen};
-use crate::event::{Judgement, Verdict};
+use self::amount::{Amount, AnyAmount, Unit};
+use super::{Ask, Check, Component, Expectation, Seen};
+use crate::event::Judgement;
 use crate::state::Measure;
-use crate::workflow::{Comparable, Compare, Percent, Size, Span, When};
+use crate::workflow::{Size, Span, When};
 
 /// How long to wait until each node has been measured in a short task.
 const MEASUREMENT_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Which nodes' amounts count.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Of {
-    /// Each node separately.
-    #[default]
-    Each,
-    /// The sum of all nodes.
-    Sum,
-    /// The node whose member is etcd's leader at the end.
-    Leader,
-}
-
-/// Bounds for an amount, the time that is covered, and which nodes count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-#[serde(bound(deserialize = "T: FromStr<Err: std::fmt::Display>"))]
-pub struct Amount<T> {
-    /// Exactly this.
-    pub equals: Option<Limit<T>>,
-    /// At least.
-    pub min: Option<Limit<T>>,
-    /// At most.
-    pub max: Option<Limit<T>>,
-    /// The bounds are percentages, as in `150%`, of this amount. Not for `cpuSeconds` and `peerBytes`, and not with `over: run`.
-    pub ratio_to: Option<RatioTo>,
-    /// The time that is covered.
-    #[serde(default)]
-    pub over: Over,
-    /// Which nodes' amounts count.
-    #[serde(default)]
-    pub of: Of,
-}
-
-impl<T: Comparable> Amount<T> {
-    fn select<U>(&self, kind: fn(Limit<T>) -> Option<U>) -> Compare<U> {
-        Compare {
-            equals: self.equals.and_then(kind),
-            min: self.min.and_then(kind),
-            max: self.max.and_then(kind),
-        }
-    }
-
-    /// The absolute bounds.
-    fn bounds(&self) -> Compare<T> {
-        self.select(|limit| {
-            if let Limit::Is(amount) = limit {
-                Some(amount)
-            } else {
-                None
-            }
-        })
-    }
-
-    /// The bounds in percent.
-    fn ratios(&self) -> Compare<Percent> {
-        self.select(|limit| {
-            if let Limit::Times(percent) = limit {
-                Some(percent)
-            } else {
-                None
-            }
-        })
-    }
-}
-
-/// What percentages refer to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum RatioTo {
-    /// The last value before the task.
-    Before,
-}
-
-/// A bound: an amount, or with `ratioTo` a percentage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Limit<T> {
-    /// An amount.
-    Is(T),
-    /// A percentage.
-    Times(Percent),
-}
-
-impl<'de, T: FromStr<Err: std::fmt::Display>> Deserialize<'de> for Limit<T> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(from)?;
-        if text.trim_end().ends_with('%') {
-            return text.parse().map(Self::Times).map_err(de::Error::custom);
-        }
-        text.parse().map(Self::Is).map_err(de::Error::custom)
-    }
-}
-
-impl<T: JsonSchema> JsonSchema for Limit<T> {
-    fn schema_name() -> Cow<'static, str> {
-        format!("Limit_{}", T::schema_name()).into()
-    }
-    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let (amount, percent) = (
-            generator.subschema_for::<T>(),
-            generator.subschema_for::<Percent>(),
-        );
-        json_schema!({"description": "An amount; with ratioTo a percentage", "anyOf": [amount, percent]})
-    }
-}
 
 /// How much memory, CPU time, network and disk the components of nodes use.
 ///
@@ -162,16 +54,16 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// The components with bounds, by name.
-    pub fn each(&self) -> impl Iterator<Item = (&'static str, &Amounts)> {
-        let all = [
-            ("node", &self.node),
-            ("etcd", &self.etcd),
-            ("kube-apiserver", &self.kube_apiserver),
-            ("kubelet", &self.kubelet),
+    fn amounts_by_component(&self) -> impl Iterator<Item = (Component, &Amounts)> {
+        let components = [
+            (Component::Node, &self.node),
+            (Component::Etcd, &self.etcd),
+            (Component::KubeApiserver, &self.kube_apiserver),
+            (Component::Kubelet, &self.kubelet),
         ];
-        all.into_iter()
-            .filter_map(|(name, amounts)| Some((name, amounts.as_ref()?)))
+        components
+            .into_iter()
+            .filter_map(|(component, amounts)| Some((component, amounts.as_ref()?)))
     }
 }
 
@@ -202,516 +94,270 @@ impl Expectation for Resources {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        if self.each().next().is_none() {
-            at.wrong_with(
+    fn check(&self, context: &mut Check<'_, '_>) {
+        if self.amounts_by_component().next().is_none() {
+            context.report_with_help(
                 "`resources` expects nothing",
                 "add node, etcd, kube-apiserver or kubelet",
             );
         }
-        for (component, amounts) in self.each() {
-            if at.nodes.is_etcd_alone() && component.starts_with("kube") {
-                at.key(component).wrong(format!(
-                    "there is no {component}, because this cluster has only etcd"
-                ));
-            }
-            amounts.check(component, &mut at.key(component));
+
+        for (component, amounts) in self.amounts_by_component() {
+            context.require_component(component);
+            amounts.check(component, &mut context.at_key(component.as_str()));
         }
     }
 
     fn describe(&self) -> String {
-        let parts = self.each().map(|(component, amounts)| {
-            let all = amounts
-                .each()
-                .map(|(key, _, amount)| format!("{key} {}", amount.limits()));
-            format!("{component}: {}", all.collect::<Vec<_>>().join(", "))
-        });
-        parts.collect::<Vec<_>>().join("; ")
+        let descriptions: Vec<String> = self
+            .amounts_by_component()
+            .map(|(component, amounts)| format!("{component}: {}", amounts.describe()))
+            .collect();
+        descriptions.join("; ")
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
-        ask.until_seen(MEASUREMENT_TIMEOUT, |seen| {
-            self.judge(seen)
-                .iter()
-                .all(|judgement| judgement.verdict != Verdict::Inconclusive)
-        })
-        .await;
+    async fn gather(&self, context: &Ask<'_>) {
+        context
+            .wait_until(MEASUREMENT_TIMEOUT, |current| self.is_conclusive(current))
+            .await;
     }
 
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let all = self.each().flat_map(|(component, amounts)| {
-            amounts
-                .each()
-                .map(move |(key, measure, amount)| amount.judge(component, key, measure, seen))
-        });
-        all.collect()
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        let mut judgements = Vec::new();
+        for (component, amounts) in self.amounts_by_component() {
+            for (measure, amount) in amounts.by_measure() {
+                let name = format!("resources {component} {}", key_of(measure));
+                let conclusion = amount.judge(component, measure, context);
+                judgements.push(conclusion.into_judgement(name, amount.describe()));
+            }
+        }
+        judgements
     }
 }
 
 impl Amounts {
-    /// The amounts with bounds, by key.
-    fn each(&self) -> impl Iterator<Item = (&'static str, Measure, &dyn Bounded)> {
-        fn any<T: Unit>(amount: Option<&Amount<T>>) -> Option<&dyn Bounded> {
-            amount.map(|amount| amount as &dyn Bounded)
-        }
-        let all = [
-            ("rss", Measure::Rss, any(self.rss.as_ref())),
+    fn by_measure(&self) -> impl Iterator<Item = (Measure, &dyn AnyAmount)> {
+        let measures = [
+            (Measure::Rss, self.rss.as_ref().map(erase_unit)),
             (
-                "workingSet",
                 Measure::WorkingSet,
-                any(self.working_set.as_ref()),
+                self.working_set.as_ref().map(erase_unit),
             ),
-            ("peak", Measure::Peak, any(self.peak.as_ref())),
-            ("cpuSeconds", Measure::Cpu, any(self.cpu_seconds.as_ref())),
-            (
-                "peerBytes",
-                Measure::PeerBytes,
-                any(self.peer_bytes.as_ref()),
-            ),
-            ("dbSize", Measure::DbSize, any(self.db_size.as_ref())),
-            ("fsyncP99", Measure::FsyncP99, any(self.fsync_p99.as_ref())),
+            (Measure::Peak, self.peak.as_ref().map(erase_unit)),
+            (Measure::Cpu, self.cpu_seconds.as_ref().map(erase_unit)),
+            (Measure::PeerBytes, self.peer_bytes.as_ref().map(erase_unit)),
+            (Measure::DbSize, self.db_size.as_ref().map(erase_unit)),
+            (Measure::FsyncP99, self.fsync_p99.as_ref().map(erase_unit)),
         ];
-        all.into_iter()
-            .filter_map(|(key, measure, amount)| Some((key, measure, amount?)))
+        measures
+            .into_iter()
+            .filter_map(|(measure, amount)| Some((measure, amount?)))
     }
 
-    fn check(&self, component: &str, at: &mut Check<'_, '_>) {
-        if self.each().next().is_none() {
-            at.wrong_with("no bounds given", "add rss, workingSet, peak or cpuSeconds; for etcd also peerBytes, dbSize or fsyncP99");
+    fn check(&self, component: Component, context: &mut Check<'_, '_>) {
+        if self.by_measure().next().is_none() {
+            context.report_with_help(
+                "no bounds given",
+                "add rss, workingSet, peak or cpuSeconds; \
+                 for etcd also peerBytes, dbSize or fsyncP99",
+            );
         }
-        for (key, measure, amount) in self.each() {
-            let at = &mut at.key(key);
-            amount.check(at);
-            if amount.is_ratio() && measure.is_counter() {
-                at.key("ratioTo").wrong(format!(
+
+        for (measure, amount) in self.by_measure() {
+            let key = key_of(measure);
+            let mut context = context.at_key(key);
+            amount.check(&mut context);
+
+            if amount.is_relative() && measure.is_counter() {
+                context.at_key("ratioTo").report(format!(
                     "`{key}` is counted during the task, so there is no earlier value"
                 ));
             }
-            if component != "etcd"
-                && matches!(
-                    measure,
-                    Measure::PeerBytes | Measure::DbSize | Measure::FsyncP99
-                )
-            {
-                at.wrong(format!("only etcd has `{key}`"));
-            }
-        }
-    }
-}
 
-/// An amount that is made from what was measured: bytes or microseconds.
-trait Unit: Comparable + Display {
-    fn of(measured: u64) -> Self;
-}
-
-impl Unit for Size {
-    fn of(bytes: u64) -> Self {
-        Self(bytes)
-    }
-}
-
-impl Unit for Span {
-    fn of(us: u64) -> Self {
-        Self(Duration::from_micros(us))
-    }
-}
-
-/// An [`Amount`] of any unit.
-trait Bounded {
-    fn is_ratio(&self) -> bool;
-    fn check(&self, at: &mut Check<'_, '_>);
-    /// The bounds as text.
-    fn limits(&self) -> String;
-    fn judge(&self, component: &str, key: &str, measure: Measure, seen: &Seen<'_>) -> Judgement;
-}
-
-/// Whether a value breaks its bounds. Of a value that may be higher than measured, only the upper bound can be judged.
-fn breaks<T: Comparable>(bounds: Compare<T>, value: T, may_be_higher: bool) -> bool {
-    if may_be_higher {
-        bounds.equals.or(bounds.max).is_some_and(|max| value > max)
-    } else {
-        !bounds.holds(value)
-    }
-}
-
-/// Judges the values by node, or their sum. `before`: the values that percentages refer to.
-fn judge_values<T: Unit>(
-    wanted: &Amount<T>,
-    values: &BTreeMap<String, u64>,
-    before: Option<&BTreeMap<String, u64>>,
-    unmeasured: &BTreeMap<String, Unmeasured>,
-) -> (Verdict, String) {
-    let is_sum = wanted.of == Of::Sum;
-    let sum_before_is_unknown = is_sum
-        && unmeasured
-            .values()
-            .any(|why| *why == Unmeasured::NoEarlierValue);
-
-    let (mut fails, mut parts) = (false, Vec::new());
-    for (node, value) in values {
-        let amount = T::of(*value);
-        let may_be_higher = unmeasured.contains_key(node) || is_sum && !unmeasured.is_empty();
-
-        match before.map(|before| {
-            before
-                .get(node)
-                .copied()
-                .filter(|before| *before > 0 && !sum_before_is_unknown)
-        }) {
-            None => {
-                fails |= breaks(wanted.bounds(), amount, may_be_higher);
-                parts.push(format!("{node} {amount}"));
-            }
-            Some(Some(before)) => {
-                let percent = Percent(
-                    u64::try_from(u128::from(*value) * 100 / u128::from(before))
-                        .unwrap_or(u64::MAX),
-                );
-                fails |= breaks(wanted.ratios(), percent, may_be_higher);
-                parts.push(format!(
-                    "{node} {percent}, {} before and {amount} then",
-                    T::of(before)
-                ));
-            }
-            // the component has started during the task, or the node is among the unmeasured ones
-            Some(None) => {}
-        }
-    }
-
-    let verdict = Verdict::of(fails, !parts.is_empty() && unmeasured.is_empty());
-    if !fails {
-        parts.extend(unmeasured.iter().map(|(node, why)| format!("{node} {why}")));
-    }
-    if parts.is_empty() {
-        parts.push(
-            if values.is_empty() {
-                "nothing was measured"
-            } else {
-                "nothing was measured before the step"
-            }
-            .to_owned(),
-        );
-    }
-    (verdict, parts.join(", "))
-}
-
-impl<T: Unit> Bounded for Amount<T> {
-    fn is_ratio(&self) -> bool {
-        self.ratio_to.is_some()
-    }
-
-    fn check(&self, at: &mut Check<'_, '_>) {
-        let has = |percentage| {
-            [self.equals, self.min, self.max]
-                .into_iter()
-                .flatten()
-                .any(|l| matches!(l, Limit::Times(_)) == percentage)
-        };
-        match self.ratio_to {
-            None if has(true) => at.wrong_with(
-                "a percentage needs another amount",
-                "add `ratioTo: before`, or write an amount",
-            ),
-            Some(_) if has(false) => at.wrong_with(
-                "with `ratioTo` bounds are percentages",
-                "write them as in `max: 150%`",
-            ),
-            Some(RatioTo::Before) if self.over == Over::Run => {
-                at.key("over").wrong("there is no value before the run")
-            }
-            _ => {
-                if let Some(why) = if self.is_ratio() {
-                    self.ratios().wrong()
-                } else {
-                    self.bounds().wrong()
-                } {
-                    at.wrong(why);
-                }
+            let is_etcd_metric = matches!(
+                measure,
+                Measure::PeerBytes | Measure::DbSize | Measure::FsyncP99
+            );
+            if is_etcd_metric && component != Component::Etcd {
+                context.report(format!("only etcd has `{key}`"));
             }
         }
     }
 
-    fn limits(&self) -> String {
-        match self.ratio_to {
-            Some(RatioTo::Before) => format!("{} of what it was before", self.ratios()),
-            None => self.bounds().to_string(),
-        }
+    fn describe(&self) -> String {
+        let descriptions: Vec<String> = self
+            .by_measure()
+            .map(|(measure, amount)| format!("{} {}", key_of(measure), amount.describe_bounds()))
+            .collect();
+        descriptions.join(", ")
     }
+}
 
-    fn judge(&self, component: &str, key: &str, measure: Measure, seen: &Seen<'_>) -> Judgement {
-        let record = seen.state;
-        let (from, to) = seen.window.over(self.over);
-        let whose = |all: BTreeMap<String, u64>| -> BTreeMap<String, u64> {
-            match self.of {
-                Of::Sum if !all.is_empty() => {
-                    BTreeMap::from([("all nodes".to_owned(), all.values().sum())])
-                }
-                Of::Each | Of::Sum => all,
-                Of::Leader => {
-                    let leader = record.leader_at(to);
-                    all.into_iter()
-                        .filter(|(node, _)| leader.as_ref() == Some(node))
-                        .collect()
-                }
-            }
-        };
-        let meant = whose(record.measures.of(component, measure, from, to));
-        let before = self
-            .ratio_to
-            .map(|_| whose(record.measures.before(component, measure, from)));
-        let coverage = Coverage {
-            state: record,
-            component,
-            measure,
-            from,
-            to,
-            needs_earlier: self.is_ratio(),
-        };
-        let mut unmeasured = coverage.unmeasured_nodes();
-        if self.of == Of::Leader {
-            unmeasured.retain(|node, _| record.leader_at(to).as_ref() == Some(node));
-        }
-        let (verdict, saw) = judge_values(self, &meant, before.as_ref(), &unmeasured);
+fn erase_unit<T: Unit>(amount: &Amount<T>) -> &dyn AnyAmount {
+    amount
+}
 
-        let of = match self.of {
-            Of::Each => " on each node",
-            Of::Sum => " on all nodes together",
-            Of::Leader => " on the leader's node",
-        };
-        let over = if self.over == Over::Run {
-            ", since the start of the run"
-        } else {
-            ""
-        };
-        let wanted = format!("{}{of}{over}", self.limits());
-        Judgement {
-            name: format!("resources {component} {key}"),
-            verdict,
-            wanted,
-            saw,
-            evidence: Vec::new(),
-        }
+/// The key of a measure in workflows.
+fn key_of(measure: Measure) -> &'static str {
+    match measure {
+        Measure::Rss => "rss",
+        Measure::WorkingSet => "workingSet",
+        Measure::Peak => "peak",
+        Measure::Cpu => "cpuSeconds",
+        Measure::PeerBytes => "peerBytes",
+        Measure::DbSize => "dbSize",
+        Measure::FsyncP99 => "fsyncP99",
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{EtcdMetrics, EtcdSample, Member, MemberId, MemberStatus, Usage};
-    use crate::expect::registry::test;
+    use crate::event::{EtcdMetrics, EtcdSample, MemberId, MemberStatus, Usage, Verdict};
+    use crate::expect::fixture::{
+        assert_judgement, at_second, between_seconds, empty_sample, judge_first, voter,
+    };
     use crate::state::ClusterState;
-    use crate::sys::clock::Stamp;
 
-    fn at(s: u64) -> Stamp {
-        Stamp {
-            mono: s * 1_000_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    /// Two nodes, the second of which is the leader: at most 100 and 200 MiB in the step, more before it.
-    fn record() -> ClusterState {
-        let mut record = ClusterState::default();
+    /// Two nodes, the second of which is the leader: at most 100 and 200 MiB in the step, 500 and 1000 MiB before it.
+    fn measured_state() -> ClusterState {
+        let mut state = ClusterState::default();
         for (node, factor) in [("cp-1", 1), ("cp-2", 2)] {
-            for (s, rss) in [(1, 500), (11, 90), (12, 100)] {
+            for (second, mebibytes) in [(1, 500), (11, 90), (12, 100)] {
                 let usage = Usage {
-                    cpu_us: s * factor * 1_000_000,
-                    rss: (rss * factor) << 20,
+                    cpu_us: second * factor * 1_000_000,
+                    rss: (mebibytes * factor) << 20,
                     ..Usage::default()
                 };
-                record.measures.used(node, "etcd", at(s), &usage);
+                state.measures.used(node, "etcd", at_second(second), &usage);
             }
+
             let metrics = EtcdMetrics {
                 fsync_p99: Some(0.004),
                 db_size: 1 << 20,
                 ..EtcdMetrics::default()
             };
-            record.measures.metrics(node, at(12), &metrics);
+            state.measures.metrics(node, at_second(12), &metrics);
         }
-        let member = |id, name: &str| Member {
-            id: MemberId(id),
-            name: name.into(),
-            ..Member::default()
-        };
-        let status = Some(MemberStatus {
+
+        let status = MemberStatus {
             id: MemberId(1),
             leader: MemberId(2),
             term: 2,
             ..MemberStatus::default()
-        });
-        let members = Some(vec![member(1, "cp-1"), member(2, "cp-2")]);
-        record.sample(
-            1,
-            "cp-1",
-            &EtcdSample {
-                seen: at(12),
-                members,
-                status,
-                error: None,
-                gap_ms: None,
-                looks: 1,
-                missed: 0,
-            },
-        );
-        record
+        };
+        let sample = EtcdSample {
+            members: Some(vec![voter(1), voter(2)]),
+            status: Some(status),
+            ..empty_sample(at_second(12))
+        };
+        state.sample(1, "cp-1", &sample);
+        state
     }
 
-    fn verdict(amounts: Amounts) -> (Verdict, String) {
-        let wanted = Resources {
-            etcd: Some(amounts),
+    /// Judges bounds for etcd, written as in a workflow.
+    fn judge(amounts: &str) -> Judgement {
+        let expected = Resources {
+            etcd: Some(serde_saphyr::from_str(amounts).expect("bounds")),
             ..Resources::default()
         };
-        let judged = test::judge(&wanted, &record(), (at(10), at(20))).remove(0);
-        (judged.verdict, judged.saw)
-    }
-
-    fn rss(max: u64, over: Over, of: Of) -> Amounts {
-        let amount = Amount {
-            equals: None,
-            min: None,
-            max: Some(Limit::Is(Size(max << 20))),
-            ratio_to: None,
-            over,
-            of,
-        };
-        Amounts {
-            rss: Some(amount),
-            ..Amounts::default()
-        }
+        judge_first(&expected, &measured_state(), between_seconds(10, 20), &[])
     }
 
     #[test]
-    fn bounds_hold_for_each_for_the_sum_and_for_the_leader() {
-        assert_eq!(
-            verdict(rss(200, Over::Step, Of::Each)),
-            (Verdict::Pass, "cp-1 100MiB, cp-2 200MiB".into())
+    fn bounds_hold_for_each_node_for_the_sum_and_for_the_leader() {
+        assert_judgement(
+            &judge("rss: {max: 200MiB}"),
+            Verdict::Pass,
+            "cp-1 100MiB, cp-2 200MiB",
+        );
+        assert_eq!(judge("rss: {max: 199MiB}").verdict, Verdict::Fail);
+
+        assert_judgement(
+            &judge("rss: {max: 300MiB, of: sum}"),
+            Verdict::Pass,
+            "all nodes 300MiB",
+        );
+        assert_eq!(judge("rss: {max: 299MiB, of: sum}").verdict, Verdict::Fail);
+
+        assert_judgement(
+            &judge("rss: {max: 200MiB, of: leader}"),
+            Verdict::Pass,
+            "cp-2 200MiB",
         );
         assert_eq!(
-            verdict(rss(199, Over::Step, Of::Each)).0,
-            Verdict::Fail,
-            "one of them"
+            judge("rss: {max: 199MiB, of: leader}").verdict,
+            Verdict::Fail
         );
-        assert_eq!(
-            verdict(rss(300, Over::Step, Of::Sum)),
-            (Verdict::Pass, "all nodes 300MiB".into())
-        );
-        assert_eq!(verdict(rss(299, Over::Step, Of::Sum)).0, Verdict::Fail);
-        assert_eq!(
-            verdict(rss(200, Over::Step, Of::Leader)),
-            (Verdict::Pass, "cp-2 200MiB".into())
-        );
-        assert_eq!(verdict(rss(199, Over::Step, Of::Leader)).0, Verdict::Fail);
     }
 
     #[test]
-    fn the_run_has_more_than_the_step() {
+    fn over_the_run_values_before_the_step_count() {
         assert_eq!(
-            verdict(rss(999, Over::Run, Of::Each)).0,
-            Verdict::Fail,
-            "1000 MiB before the step"
+            judge("rss: {max: 999MiB, over: run}").verdict,
+            Verdict::Fail
         );
-        assert_eq!(verdict(rss(1_000, Over::Run, Of::Each)).0, Verdict::Pass);
+        assert_eq!(
+            judge("rss: {max: 1000MiB, over: run}").verdict,
+            Verdict::Pass
+        );
     }
 
     #[test]
-    fn counters_are_what_was_used_meanwhile_and_units_are_kept() {
-        let amount = |max| Amount {
-            equals: None,
-            min: None,
-            max: Some(Limit::Is(Span(max))),
-            ratio_to: None,
-            over: Over::Step,
-            of: Of::Each,
-        };
-        let cpu = |s| Amounts {
-            cpu_seconds: Some(amount(Duration::from_secs(s))),
-            ..Amounts::default()
-        };
-        assert_eq!(
-            verdict(cpu(22)),
-            (Verdict::Pass, "cp-1 11.0s, cp-2 22.0s".into())
+    fn counters_count_their_growth_and_times_are_shown_as_times() {
+        assert_judgement(
+            &judge("cpuSeconds: {max: 22s}"),
+            Verdict::Pass,
+            "cp-1 11.0s, cp-2 22.0s",
         );
-        assert_eq!(verdict(cpu(21)).0, Verdict::Fail);
-        let fsync = |ms| Amounts {
-            fsync_p99: Some(amount(Duration::from_millis(ms))),
-            ..Amounts::default()
-        };
-        assert_eq!(
-            verdict(fsync(4)),
-            (Verdict::Pass, "cp-1 4ms, cp-2 4ms".into())
+        assert_eq!(judge("cpuSeconds: {max: 21s}").verdict, Verdict::Fail);
+
+        assert_judgement(
+            &judge("fsyncP99: {max: 4ms}"),
+            Verdict::Pass,
+            "cp-1 4ms, cp-2 4ms",
         );
-        assert_eq!(verdict(fsync(3)).0, Verdict::Fail);
+        assert_eq!(judge("fsyncP99: {max: 3ms}").verdict, Verdict::Fail);
     }
 
     #[test]
     fn ratios_are_to_the_last_value_before_the_step() {
-        let of = |max, of| {
-            let max = Some(Limit::Times(Percent(max)));
-            let rss = Some(Amount {
-                equals: None,
-                min: None,
-                max,
-                ratio_to: Some(RatioTo::Before),
-                over: Over::Step,
-                of,
-            });
-            verdict(Amounts {
-                rss,
-                ..Amounts::default()
-            })
-        };
-        // 500 and 1000 MiB before the step, 100 and 200 during it
-        let saw =
-            "cp-1 20%, 500MiB before and 100MiB then, cp-2 20%, 1000MiB before and 200MiB then";
-        assert_eq!(of(20, Of::Each), (Verdict::Pass, saw.into()));
-        assert_eq!(of(19, Of::Each).0, Verdict::Fail);
-        assert_eq!(
-            of(20, Of::Sum),
-            (
-                Verdict::Pass,
-                "all nodes 20%, 1.4GiB before and 300MiB then".into()
-            )
+        assert_judgement(
+            &judge("rss: {max: 20%, ratioTo: before}"),
+            Verdict::Pass,
+            "cp-1 20%, 500MiB before and 100MiB then, cp-2 20%, 1000MiB before and 200MiB then",
         );
-        assert_eq!(of(19, Of::Leader).0, Verdict::Fail);
-        // cp-2's database was only measured during the step
-        let max = Some(Limit::Times(Percent(1)));
-        let db_size = Some(Amount {
-            equals: None,
-            min: None,
-            max,
-            ratio_to: Some(RatioTo::Before),
-            over: Over::Step,
-            of: Of::Each,
-        });
-        let db_size = Amounts {
-            db_size,
-            ..Amounts::default()
-        };
         assert_eq!(
-            verdict(db_size),
-            (
-                Verdict::Inconclusive,
-                "nothing was measured before the step".into()
-            )
+            judge("rss: {max: 19%, ratioTo: before}").verdict,
+            Verdict::Fail
+        );
+        assert_judgement(
+            &judge("rss: {max: 20%, ratioTo: before, of: sum}"),
+            Verdict::Pass,
+            "all nodes 20%, 1.4GiB before and 300MiB then",
+        );
+        assert_eq!(
+            judge("rss: {max: 19%, ratioTo: before, of: leader}").verdict,
+            Verdict::Fail
+        );
+
+        // The databases were only measured during the step.
+        assert_judgement(
+            &judge("dbSize: {max: 1%, ratioTo: before}"),
+            Verdict::Inconclusive,
+            "nothing was measured before the step",
         );
     }
 
     #[test]
-    fn what_nobody_measured_is_inconclusive() {
-        let peak = Amounts {
-            peak: rss(1, Over::Step, Of::Each).rss,
-            ..Amounts::default()
-        };
-        assert_eq!(
-            verdict(peak),
-            (Verdict::Inconclusive, "cp-1 was not measured".into())
+    fn what_was_not_measured_is_inconclusive() {
+        assert_judgement(
+            &judge("peak: {max: 1MiB}"),
+            Verdict::Inconclusive,
+            "cp-1 was not measured",
         );
         assert_eq!(
-            verdict(Amounts {
-                peak: rss(1, Over::Step, Of::Sum).rss,
-                ..Amounts::default()
-            })
-            .0,
+            judge("peak: {max: 1MiB, of: sum}").verdict,
             Verdict::Inconclusive
         );
     }

@@ -6,20 +6,19 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::linearizability::{Call, Search, State, explains, search};
-use super::register::{Writes, Wrong};
-use super::{Ask, Check, Expectation, Over, Seen, final_read};
+use super::linearizability::{Call, OrderSearch, RegisterState, is_valid_order, search_order};
+use super::register::{ReadAnomaly, RegisterWrites};
+use super::{Ask, Check, Conclusion, Expectation, Seen, TimeScope, final_read};
 use crate::event::{Judgement, Op, Verdict, write_ids};
 use crate::state::{History, Register, RegisterCall};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 use crate::workflow::When;
 
-/// Maximum number of reads to describe.
-const MOST_NAMED: usize = 3;
-const MOST_SHOWN: usize = 20;
-
-/// An inexplicable read: its description, and the events that show it.
-type Bad = BTreeMap<u64, (String, Vec<u64>)>;
+/// A verdict describes at most this many anomalies.
+const MAX_LISTED_ANOMALIES: usize = 3;
+/// A verdict names at most this many events.
+const MAX_EVIDENCE: usize = 20;
 
 /// Reads that return an outdated value.
 ///
@@ -40,7 +39,7 @@ pub struct StaleReads {
     pub max: usize,
     /// The time that is covered.
     #[serde(default)]
-    pub over: Over,
+    pub over: TimeScope,
     /// Judge it only with these versions. Default: any.
     pub when: Option<When>,
 }
@@ -51,452 +50,593 @@ impl Expectation for StaleReads {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        at.needs_load();
+    fn check(&self, context: &mut Check<'_, '_>) {
+        context.require_load();
     }
 
     fn describe(&self) -> String {
-        format!("at most {}{}", self.max, self.over.words())
+        format!("at most {}{}", self.max, self.over.description_suffix())
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
-        final_read::read(ask).await;
+    async fn gather(&self, context: &Ask<'_>) {
+        final_read::gather(context).await;
     }
 
-    /// Judges the reads of the covered time, and all calls to each test key (register).
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let (from, to) = seen.window.over(self.over);
-        // the last read of each register counts too
-        let reads = final_read::of(seen)
-            .into_iter()
-            .flatten()
-            .flat_map(|kept| &kept.registers);
-        let to = reads.map(|read| read.ended).fold(to, Ord::max);
-        let history = &seen.state.history;
-        let within = |call: &&RegisterCall| {
-            call.op == Op::Read && call.ended.is_some_and(|ended| from <= ended && ended <= to)
-        };
-        let (mut bad, mut doubts, mut reads) = (Bad::new(), Vec::new(), 0_usize);
-        for (key, register) in &history.registers {
-            let writes = Writes::of(register);
-            for read in register.calls.iter().filter(within) {
-                reads += 1;
-                match writes.wrong(history, key, read.value, read.began) {
-                    Some(Wrong::Superseded { by, seq }) => {
-                        let value = read
-                            .value
-                            .map_or_else(|| "nothing".to_owned(), |value| value.to_string());
-                        let words = format!(
-                            "{} read {value} from {key} though {by} was written before",
-                            read.client
-                        );
-                        bad.insert(read.seq, (words, vec![seq, read.seq]));
-                    }
-                    Some(Wrong::Unwritten) => {
-                        let words = format!(
-                            "{} read {} from {key}, which was never written",
-                            read.client,
-                            read.value.unwrap_or(0)
-                        );
-                        bad.insert(read.seq, (words, vec![read.seq]));
-                    }
-                    None => {}
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        let mut audit = ReadAudit::new(&context.state.history, self.covered_range(context));
+        audit.check_values();
+        audit.check_revisions();
+        audit.check_orders();
+
+        if audit.read_count == 0 {
+            audit
+                .missing_evidence
+                .push("there were no reads in this time".to_owned());
+        }
+        if let Some(Err(error)) = final_read::find_result(context) {
+            audit
+                .missing_evidence
+                .push(format!("the last read of the registers failed: {error}"));
+        }
+
+        vec![
+            audit
+                .conclude(self.max)
+                .into_judgement("staleReads", self.describe()),
+        ]
+    }
+}
+
+impl StaleReads {
+    /// The covered time, extended so that the final read of each register counts too.
+    fn covered_range(&self, context: &Seen<'_>) -> TimeRange {
+        let mut range = context.window.range(self.over);
+        if let Some(Ok(final_read)) = final_read::find_result(context) {
+            for read in &final_read.registers {
+                range.end = range.end.max(read.ended);
+            }
+        }
+        range
+    }
+}
+
+/// A call that cannot be explained.
+struct Anomaly {
+    description: String,
+    evidence: Vec<u64>,
+}
+
+/// Checks the calls to all test keys (registers) in a time range.
+struct ReadAudit<'a> {
+    history: &'a History,
+    range: TimeRange,
+    read_count: usize,
+    /// By the event of the call, so that each call counts once.
+    anomalies: BTreeMap<u64, Anomaly>,
+    /// The reasons why there may be more anomalies than were found.
+    missing_evidence: Vec<String>,
+}
+
+impl<'a> ReadAudit<'a> {
+    fn new(history: &'a History, range: TimeRange) -> Self {
+        Self {
+            history,
+            range,
+            read_count: 0,
+            anomalies: BTreeMap::new(),
+            missing_evidence: Vec::new(),
+        }
+    }
+
+    fn is_covered_read(&self, call: &RegisterCall) -> bool {
+        call.op == Op::Read && call.ended.is_some_and(|ended| self.range.contains(ended))
+    }
+
+    /// Finds reads of a value that was already overwritten, or never written.
+    fn check_values(&mut self) {
+        for (key, register) in &self.history.registers {
+            let writes = RegisterWrites::new(self.history, key, register);
+
+            for call in &register.calls {
+                if !self.is_covered_read(call) {
+                    continue;
+                }
+                self.read_count += 1;
+                if let Some(kind) = writes.check_read(call.value, call.began) {
+                    self.anomalies
+                        .insert(call.seq, Anomaly::wrong_value(key, call, &kind));
                 }
             }
         }
-        backwards(history, (from, to), &mut bad);
-        for (key, register) in &history.registers {
-            orders(history, key, register, (from, to), &mut bad, &mut doubts);
-        }
-        if reads == 0 {
-            doubts.push("there were no reads in this time".to_owned());
-        }
-        if let Some(Err(why)) = final_read::of(seen) {
-            doubts.push(format!("the last read of the registers failed: {why}"));
-        }
-        let verdict = Verdict::of(bad.len() > self.max, doubts.is_empty());
-        let mut parts = vec![format!(
-            "{} of {reads} reads of {} registers",
-            bad.len(),
-            history.registers.len()
-        )];
-        parts.extend(
-            bad.values()
-                .take(MOST_NAMED)
-                .map(|(words, _)| words.clone()),
-        );
-        parts.extend(doubts);
-        let evidence: BTreeSet<u64> = bad
-            .values()
-            .flat_map(|(_, seqs)| seqs.clone())
-            .take(MOST_SHOWN)
-            .collect();
-        let evidence = evidence.into_iter().collect();
-        vec![Judgement {
-            name: "staleReads".into(),
-            verdict,
-            wanted: self.describe(),
-            saw: parts.join("; "),
-            evidence,
-        }]
     }
-}
 
-/// Reads that returned an older revision than an answer from before they started. A `ConfigMap` has its own revisions.
-fn backwards(history: &History, (from, to): (Stamp, Stamp), bad: &mut Bad) {
-    let families: [Vec<(&String, &RegisterCall)>; 2] = [true, false].map(|etcds| {
-        let own = history
-            .registers
-            .iter()
-            .filter(|(key, _)| write_ids::is_register(key) == etcds);
-        own.flat_map(|(key, register)| register.calls.iter().map(move |call| (key, call)))
-            .collect()
-    });
-    for mut family in families {
-        family.retain(|(_, call)| call.ended.is_some() && call.revision > 0);
-        family.sort_by_key(|(_, call)| call.ended);
-        let mut newest: Vec<(Stamp, u64, u64)> = Vec::new();
-        for (_, call) in &family {
-            let last = newest
-                .last()
-                .map_or((0, 0), |(_, revision, seq)| (*revision, *seq));
-            let (revision, seq) = last.max((call.revision, call.seq));
-            newest.push((call.ended.unwrap_or(call.began), revision, seq));
-        }
-        let reads = family.iter().filter(|(_, call)| {
-            call.op == Op::Read && call.ended.is_some_and(|end| from <= end && end <= to)
-        });
-        for (key, read) in reads {
-            let before = newest.partition_point(|(ended, ..)| *ended < read.began);
-            let Some((_, revision, seq)) = before
-                .checked_sub(1)
-                .map(|at| newest[at])
-                .filter(|(_, newest, _)| *newest > read.revision)
-            else {
-                continue;
-            };
-            let words = format!(
-                "{} read {key} at revision {}, although an earlier answer had revision {revision}",
-                read.client, read.revision
-            );
-            bad.entry(read.seq).or_insert((words, vec![seq, read.seq]));
-        }
-    }
-}
+    /// Finds reads that returned an older revision than an answer from before they started.
+    fn check_revisions(&mut self) {
+        // The revisions of keys in etcd and those of a `ConfigMap` cannot be compared.
+        let (direct, through_api): (Vec<_>, Vec<_>) = answers_with_revision(self.history)
+            .into_iter()
+            .partition(|answer| write_ids::is_register(answer.key));
 
-/// Searches for a valid order of a register's calls.
-fn orders(
-    history: &History,
-    key: &str,
-    register: &Register,
-    (from, to): (Stamp, Stamp),
-    bad: &mut Bad,
-    doubts: &mut Vec<String>,
-) {
-    let whole = register.forgotten.is_none() && from.mono == 0;
-    if register.forgotten.is_some_and(|forgotten| forgotten > from) {
-        doubts.push(format!("{key}: not all of its calls were recorded"));
-        return;
+        self.check_revisions_among(&direct);
+        self.check_revisions_among(&through_api);
     }
-    let meant: Vec<&RegisterCall> = register
-        .calls
-        .iter()
-        .filter(|call| call.began <= to && call.ended.is_none_or(|ended| from <= ended))
-        .collect();
-    let read: Vec<u64> = meant
-        .iter()
-        .filter(|call| call.op == Op::Read)
-        .filter_map(|call| call.value)
-        .collect();
-    let is_read = |value: Option<u64>| value.is_some_and(|value| read.contains(&value));
-    // a write with an unknown result whose value was never read can be ignored
-    let meant: Vec<&RegisterCall> = meant
-        .into_iter()
-        .filter(|call| call.ended.is_some() || is_read(call.value))
-        .collect();
-    let mut calls: Vec<Call> = meant
-        .iter()
-        .map(|call| Call {
-            op: call.op,
-            value: call.value,
-            began: call.began.mono,
-            ended: call.ended.map(|ended| ended.mono),
-        })
-        .collect();
-    // a write that was not reported yet may have taken effect
-    let written = |value: u64| {
-        register
-            .calls
-            .iter()
-            .any(|call| call.op == Op::Write && call.value == Some(value))
-    };
-    let untold = read
-        .iter()
-        .filter(|value| !written(**value))
-        .filter_map(|value| Some((*value, history.unreported(key, *value)?)));
-    let untold: BTreeSet<(u64, Stamp)> = untold.collect();
-    calls.extend(untold.into_iter().map(|(value, began)| Call {
-        op: Op::Write,
-        value: Some(value),
-        began: began.mono,
-        ended: None,
-    }));
-    let start = if whole {
-        State::Holds(None)
-    } else {
-        State::Anything
-    };
-    // revisions give the order if all calls have one
-    let mut order: Vec<usize> = (0..meant.len()).collect();
-    order.sort_by_key(|at| {
-        (
-            meant[*at].revision,
-            meant[*at].op == Op::Read,
-            meant[*at].began,
-        )
-    });
-    if calls.len() == meant.len() && explains(&calls, &order, start) {
-        return;
-    }
-    match search(&calls, start) {
-        Search::Found => {}
-        Search::TooLarge => doubts.push(format!(
-            "{key}: too many possible orders of its {} calls to check",
-            calls.len()
-        )),
-        Search::Stuck(at) => {
-            // an error that was already found explains it
-            let known = bad
-                .keys()
-                .any(|seq| register.calls.iter().any(|call| call.seq == *seq));
-            if let (false, Some(call)) = (known, meant.get(at)) {
-                let what = match (call.op, call.value) {
-                    (Op::Read, Some(value)) => format!("read {value}"),
-                    (Op::Read, None) => "read nothing".to_owned(),
-                    (Op::Write, value) => format!("wrote {}", value.unwrap_or(0)),
-                };
-                let words = format!(
-                    "{key}: no order of its {} calls explains that {} {what}",
-                    calls.len(),
-                    call.client
-                );
-                bad.insert(call.seq, (words, vec![call.seq]));
+
+    /// `answers` must be in the order of their ends.
+    fn check_revisions_among(&mut self, answers: &[Answer<'_>]) {
+        let newest_so_far = running_newest(answers);
+
+        for &Answer { key, call, .. } in answers {
+            let earlier_answers = answers.partition_point(|answer| answer.ended < call.began);
+
+            if self.is_covered_read(call)
+                && let Some(newest) = newest_so_far[..earlier_answers].last()
+                && newest.revision > call.revision
+            {
+                self.anomalies
+                    .entry(call.seq)
+                    .or_insert_with(|| Anomaly::older_revision(key, call, newest));
             }
         }
     }
+
+    /// Finds registers whose calls are not linearizable.
+    fn check_orders(&mut self) {
+        for (key, register) in &self.history.registers {
+            if register
+                .forgotten
+                .is_some_and(|forgotten| forgotten > self.range.start)
+            {
+                self.missing_evidence
+                    .push(format!("{key}: not all of its calls were recorded"));
+            } else {
+                self.check_order(key, register);
+            }
+        }
+    }
+
+    fn check_order(&mut self, key: &str, register: &Register) {
+        let recorded = self.calls_to_order(register);
+        let unreported = self.unreported_writes(key, register, &recorded);
+        let has_unreported_writes = !unreported.is_empty();
+        let calls: Vec<Call> = recorded
+            .iter()
+            .copied()
+            .map(to_model_call)
+            .chain(unreported)
+            .collect();
+
+        let covers_entire_run = register.forgotten.is_none() && self.range.start.mono == 0;
+        let initial = if covers_entire_run {
+            RegisterState::Holds(None)
+        } else {
+            RegisterState::Unknown
+        };
+
+        if !has_unreported_writes && is_valid_order(&calls, &order_by_revision(&recorded), initial)
+        {
+            return;
+        }
+
+        match search_order(&calls, initial) {
+            OrderSearch::Found => {}
+            OrderSearch::TooLarge => self.missing_evidence.push(format!(
+                "{key}: too many possible orders of its {} calls to check",
+                calls.len()
+            )),
+            OrderSearch::Stuck(index) => {
+                let is_already_explained = register
+                    .calls
+                    .iter()
+                    .any(|call| self.anomalies.contains_key(&call.seq));
+                if !is_already_explained && let Some(call) = recorded.get(index) {
+                    self.anomalies
+                        .insert(call.seq, Anomaly::no_order(key, call, calls.len()));
+                }
+            }
+        }
+    }
+
+    /// The calls that overlap with the range. A write with an unknown result only matters if its value was read.
+    fn calls_to_order<'r>(&self, register: &'r Register) -> Vec<&'r RegisterCall> {
+        let mut calls: Vec<&RegisterCall> = register
+            .calls
+            .iter()
+            .filter(|call| call.began <= self.range.end)
+            .filter(|call| call.ended.is_none_or(|ended| self.range.start <= ended))
+            .collect();
+
+        let read_values = values_read_by(&calls);
+        calls.retain(|call| {
+            call.ended.is_some() || call.value.is_some_and(|value| read_values.contains(&value))
+        });
+        calls
+    }
+
+    /// The writes that their clients have not reported, but whose values were read.
+    fn unreported_writes(
+        &self,
+        key: &str,
+        register: &Register,
+        calls: &[&RegisterCall],
+    ) -> Vec<Call> {
+        let mut writes = Vec::new();
+        for value in values_read_by(calls) {
+            let is_reported = register
+                .calls
+                .iter()
+                .any(|call| call.op == Op::Write && call.value == Some(value));
+
+            if !is_reported && let Some(began) = self.history.unreported(key, value) {
+                writes.push(Call {
+                    op: Op::Write,
+                    value: Some(value),
+                    began: began.mono,
+                    ended: None,
+                });
+            }
+        }
+        writes
+    }
+
+    fn conclude(self, max_anomalies: usize) -> Conclusion {
+        let verdict = Verdict::of(
+            self.anomalies.len() > max_anomalies,
+            self.missing_evidence.is_empty(),
+        );
+
+        let mut parts = vec![format!(
+            "{} of {} reads of {} registers",
+            self.anomalies.len(),
+            self.read_count,
+            self.history.registers.len()
+        )];
+        for anomaly in self.anomalies.values().take(MAX_LISTED_ANOMALIES) {
+            parts.push(anomaly.description.clone());
+        }
+        parts.extend(self.missing_evidence);
+
+        let evidence: BTreeSet<u64> = self
+            .anomalies
+            .into_values()
+            .flat_map(|anomaly| anomaly.evidence)
+            .take(MAX_EVIDENCE)
+            .collect();
+        Conclusion::new(verdict, parts.join("; ")).with_evidence(evidence.into_iter().collect())
+    }
+}
+
+impl Anomaly {
+    fn wrong_value(key: &str, read: &RegisterCall, kind: &ReadAnomaly) -> Self {
+        match *kind {
+            ReadAnomaly::MissedWrite { value, seq } => Self {
+                description: format!(
+                    "{} {} from {key} though {value} was written before",
+                    read.client,
+                    describe_call(read)
+                ),
+                evidence: vec![seq, read.seq],
+            },
+            ReadAnomaly::NeverWritten => Self {
+                description: format!(
+                    "{} {} from {key}, which was never written",
+                    read.client,
+                    describe_call(read)
+                ),
+                evidence: vec![read.seq],
+            },
+        }
+    }
+
+    fn older_revision(key: &str, read: &RegisterCall, earlier: &RegisterCall) -> Self {
+        Self {
+            description: format!(
+                "{} read {key} at revision {}, although an earlier answer had revision {}",
+                read.client, read.revision, earlier.revision
+            ),
+            evidence: vec![earlier.seq, read.seq],
+        }
+    }
+
+    fn no_order(key: &str, call: &RegisterCall, call_count: usize) -> Self {
+        Self {
+            description: format!(
+                "{key}: no order of its {call_count} calls explains that {} {}",
+                call.client,
+                describe_call(call)
+            ),
+            evidence: vec![call.seq],
+        }
+    }
+}
+
+fn describe_call(call: &RegisterCall) -> String {
+    match (call.op, call.value) {
+        (Op::Read, Some(value)) => format!("read {value}"),
+        (Op::Read, None) => "read nothing".to_owned(),
+        (Op::Write, value) => format!("wrote {}", value.unwrap_or(0)),
+    }
+}
+
+/// A call that has ended with a revision.
+struct Answer<'a> {
+    key: &'a str,
+    call: &'a RegisterCall,
+    ended: Stamp,
+}
+
+/// The answers for all registers, in the order of their ends.
+fn answers_with_revision(history: &History) -> Vec<Answer<'_>> {
+    let mut answers = Vec::new();
+    for (key, register) in &history.registers {
+        for call in &register.calls {
+            if let Some(ended) = call.ended
+                && call.revision > 0
+            {
+                answers.push(Answer { key, call, ended });
+            }
+        }
+    }
+    answers.sort_by_key(|answer| answer.ended);
+    answers
+}
+
+/// For each answer, the call with the highest revision up to and including it.
+fn running_newest<'a>(answers: &[Answer<'a>]) -> Vec<&'a RegisterCall> {
+    let mut newest_so_far: Vec<&RegisterCall> = Vec::new();
+    for &Answer { call, .. } in answers {
+        let newest = match newest_so_far.last() {
+            Some(&earlier) if (earlier.revision, earlier.seq) > (call.revision, call.seq) => {
+                earlier
+            }
+            _ => call,
+        };
+        newest_so_far.push(newest);
+    }
+    newest_so_far
+}
+
+fn values_read_by(calls: &[&RegisterCall]) -> BTreeSet<u64> {
+    calls
+        .iter()
+        .filter(|call| call.op == Op::Read)
+        .filter_map(|call| call.value)
+        .collect()
+}
+
+fn to_model_call(call: &RegisterCall) -> Call {
+    Call {
+        op: call.op,
+        value: call.value,
+        began: call.began.mono,
+        ended: call.ended.map(|ended| ended.mono),
+    }
+}
+
+/// The indexes of the calls in the order that their revisions suggest: each write before the reads of its revision.
+fn order_by_revision(calls: &[&RegisterCall]) -> Vec<usize> {
+    let mut order: Vec<usize> = (0..calls.len()).collect();
+    order.sort_by_key(|&index| {
+        let call = calls[index];
+        (call.revision, call.op == Op::Read, call.began)
+    });
+    order
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::event::{CallEnd, ClientCall};
-    use crate::expect::registry::test;
+    use crate::expect::fixture::{
+        assert_judgement, assert_mentions, at_ms, between_ms, judge_first,
+    };
     use crate::state::ClusterState;
 
-    fn at(ms: u64) -> Stamp {
-        Stamp {
-            mono: ms * 1_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
-    }
-
-    fn call(op: Op, value: Option<u64>, (began, ended): (u64, u64)) -> ClientCall {
-        let client = if op == Op::Write {
-            "writer cp-1"
-        } else {
-            "reader cp-2"
-        }
-        .to_owned();
-        let (key, node) = ("register/0".to_owned(), "cp-1".to_owned());
+    /// The write with this number. Its value is `number * 1000 + 1`.
+    fn write(number: u64, began_ms: u64, ended_ms: u64) -> ClientCall {
         ClientCall {
-            client,
-            node,
-            op,
-            key,
-            value,
-            began: at(began),
-            ended: at(ended),
+            client: "writer cp-1".into(),
+            node: "cp-1".into(),
+            op: Op::Write,
+            key: "register/0".into(),
+            value: Some(number * 1_000 + 1),
+            began: at_ms(began_ms),
+            ended: at_ms(ended_ms),
             end: CallEnd::Ok,
             revision: 0,
         }
     }
 
-    fn write(n: u64, times: (u64, u64)) -> ClientCall {
-        call(Op::Write, Some(n * 1_000 + 1), times)
+    /// A read of the write with this number; of nothing for 0.
+    fn read(number: u64, began_ms: u64, ended_ms: u64) -> ClientCall {
+        let mut call = ClientCall {
+            client: "reader cp-2".into(),
+            op: Op::Read,
+            ..write(number, began_ms, ended_ms)
+        };
+        if number == 0 {
+            call.value = None;
+        }
+        call
     }
 
-    fn read(n: u64, times: (u64, u64)) -> ClientCall {
-        call(Op::Read, (n > 0).then_some(n * 1_000 + 1), times)
-    }
-
-    /// Writes one after the other; each is read during and after it.
-    fn good() -> Vec<ClientCall> {
-        let mut calls = vec![read(0, (10, 20))];
-        for n in 1..40 {
-            let ms = n * 100;
-            calls.push(read(n - 1, (ms + 2, ms + 10)));
-            calls.push(write(n, (ms, ms + 40)));
-            calls.push(read(n, (ms + 20, ms + 60)));
-            calls.push(read(n, (ms + 50, ms + 70)));
+    /// The writes 1 to 39, one after the other. Each is read during and after it.
+    fn valid_history() -> Vec<ClientCall> {
+        let mut calls = vec![read(0, 10, 20)];
+        for number in 1..40 {
+            let ms = number * 100;
+            calls.push(read(number - 1, ms + 2, ms + 10));
+            calls.push(write(number, ms, ms + 40));
+            calls.push(read(number, ms + 20, ms + 60));
+            calls.push(read(number, ms + 50, ms + 70));
         }
         calls
     }
 
-    fn judged(calls: &[ClientCall], over: Over) -> (Verdict, String) {
-        let mut record = ClusterState::default();
-        for (seq, call) in calls.iter().enumerate() {
-            record.history.called(seq as u64, call);
+    fn judge(calls: &[ClientCall], over: TimeScope) -> Judgement {
+        let mut state = ClusterState::default();
+        for (seq, call) in (0..).zip(calls) {
+            state.history.called(seq, call);
         }
-        let judgement = test::judge(
-            &StaleReads {
-                max: 0,
-                over,
-                when: None,
-            },
-            &record,
-            (at(1_000), at(9_000)),
-        )
-        .remove(0);
-        (judgement.verdict, judgement.saw)
+
+        let expected = StaleReads {
+            max: 0,
+            over,
+            when: None,
+        };
+        judge_first(&expected, &state, between_ms(1_000, 9_000), &[])
+    }
+
+    /// Judges the valid history, followed by these calls.
+    fn judge_continued(later_calls: &[ClientCall], over: TimeScope) -> Judgement {
+        judge(&[&valid_history(), later_calls].concat(), over)
     }
 
     #[test]
-    fn a_history_with_an_order_passes_and_any_read_put_back_by_two_is_caught() {
-        assert_eq!(
-            judged(&good(), Over::Run),
-            (Verdict::Pass, "0 of 118 reads of 1 registers".into())
+    fn a_valid_history_passes_and_fails_if_any_read_is_two_writes_older() {
+        assert_judgement(
+            &judge(&valid_history(), TimeScope::Run),
+            Verdict::Pass,
+            "0 of 118 reads of 1 registers",
         );
-        assert_eq!(judged(&good(), Over::Step).0, Verdict::Pass);
-        for at in 0..good().len() {
-            let mut altered = good();
-            let Some(value) = altered[at]
-                .value
-                .filter(|value| altered[at].op == Op::Read && *value > 2_001)
-            else {
+        assert_eq!(
+            judge(&valid_history(), TimeScope::Step).verdict,
+            Verdict::Pass
+        );
+
+        for (index, call) in valid_history().into_iter().enumerate() {
+            let (Op::Read, Some(value @ 2_002..)) = (call.op, call.value) else {
                 continue;
             };
-            altered[at].value = Some(value - 2_000);
-            let (verdict, saw) = judged(&altered, Over::Run);
-            assert_eq!(verdict, Verdict::Fail, "read {at} altered: {saw}");
+            let mut altered = valid_history();
+            altered[index].value = Some(value - 2_000);
+
+            let judgement = judge(&altered, TimeScope::Run);
+            assert_eq!(
+                judgement.verdict,
+                Verdict::Fail,
+                "read {index} altered: {}",
+                judgement.saw
+            );
         }
     }
 
     #[test]
-    fn each_kind_of_staleness_is_told_in_its_words() {
-        let saw = |more: &[ClientCall]| judged(&[good(), more.to_vec()].concat(), Over::Step);
-        let behind = (5_000, 5_010);
-        assert_eq!(saw(&[read(39, behind)]).0, Verdict::Pass);
-        let (verdict, words) = saw(&[read(38, behind)]);
-        assert_eq!(verdict, Verdict::Fail);
-        assert!(
-            words
-                .contains("reader cp-2 read 38001 from register/0 though 39001 was written before"),
-            "{words}"
+    fn each_kind_of_wrong_value_is_described() {
+        let current = judge_continued(&[read(39, 5_000, 5_010)], TimeScope::Step);
+        assert_eq!(current.verdict, Verdict::Pass);
+
+        let overwritten = judge_continued(&[read(38, 5_000, 5_010)], TimeScope::Step);
+        assert_eq!(overwritten.verdict, Verdict::Fail);
+        assert_mentions(
+            &overwritten,
+            "reader cp-2 read 38001 from register/0 though 39001 was written before",
         );
-        assert!(
-            saw(&[read(0, behind)])
-                .1
-                .contains("read nothing from register/0"),
-            "{}",
-            saw(&[read(0, behind)]).1
+
+        let missing = judge_continued(&[read(0, 5_000, 5_010)], TimeScope::Step);
+        assert_mentions(&missing, "read nothing from register/0");
+
+        let invented = judge_continued(&[read(5_000, 5_000, 5_010)], TimeScope::Step);
+        assert_mentions(
+            &invented,
+            "read 5000001 from register/0, which was never written",
         );
-        assert!(
-            saw(&[read(5_000, behind)])
-                .1
-                .contains("read 5000001 from register/0, which was never written")
-        );
-        let newer = ClientCall {
-            revision: 90,
-            ..read(39, (4_500, 4_600))
-        };
-        let older = |began| ClientCall {
-            revision: 89,
-            ..read(39, (began, 5_000))
-        };
-        assert!(
-            saw(&[newer.clone(), older(4_700)])
-                .1
-                .contains("at revision 89, although an earlier answer had revision 90")
-        );
-        assert_eq!(saw(&[newer, older(4_590)]).0, Verdict::Pass, "they overlap");
     }
 
     #[test]
-    fn only_the_search_sees_that_two_readers_saw_two_orders() {
-        // both writes overlap, so each read is valid on its own
-        let writes = [write(50, (5_000, 5_100)), write(51, (5_000, 5_100))];
-        let one = [read(50, (5_200, 5_210)), read(50, (5_220, 5_230))];
-        assert_eq!(
-            judged(&[good(), writes.to_vec(), one.to_vec()].concat(), Over::Run).0,
-            Verdict::Pass
-        );
-        let two = [
-            read(50, (5_200, 5_210)),
-            read(51, (5_220, 5_230)),
-            read(50, (5_240, 5_250)),
+    fn a_revision_may_only_go_back_between_overlapping_calls() {
+        let mut reads = [
+            ClientCall {
+                revision: 90,
+                ..read(39, 4_500, 4_600)
+            },
+            ClientCall {
+                revision: 89,
+                ..read(39, 4_700, 5_000)
+            },
         ];
-        let (verdict, saw) = judged(&[good(), writes.to_vec(), two.to_vec()].concat(), Over::Run);
-        assert_eq!(verdict, Verdict::Fail);
-        assert!(
-            saw.contains(
-                "register/0: no order of its 162 calls explains that reader cp-2 read 51001"
-            ),
-            "{saw}"
+        assert_mentions(
+            &judge_continued(&reads, TimeScope::Step),
+            "at revision 89, although an earlier answer had revision 90",
         );
-    }
 
-    #[test]
-    fn a_write_that_nobody_told_of_may_be_read() {
-        // a lost agent did not report the end of some calls
+        reads[1].began = at_ms(4_590);
         assert_eq!(
-            judged(
-                &[good(), vec![read(45, (5_000, 5_010))]].concat(),
-                Over::Run
-            )
-            .0,
+            judge_continued(&reads, TimeScope::Step).verdict,
             Verdict::Pass
         );
-        let unknown = ClientCall {
-            end: CallEnd::Unknown { why: "late".into() },
-            ..write(41, (4_500, 4_600))
-        };
-        let seen = [
-            good(),
-            vec![
-                unknown.clone(),
-                read(39, (4_700, 4_710)),
-                read(41, (5_000, 5_010)),
-            ],
-        ]
-        .concat();
-        assert_eq!(judged(&seen, Over::Run).0, Verdict::Pass, "it came late");
-        let back = [seen, vec![read(39, (5_100, 5_110))]].concat();
-        assert_eq!(
-            judged(&back, Over::Run).0,
-            Verdict::Fail,
-            "and is there to stay"
+    }
+
+    #[test]
+    fn only_the_search_finds_reads_that_need_two_different_orders() {
+        // The writes overlap, so each read is valid by itself.
+        let writes = [write(50, 5_000, 5_100), write(51, 5_000, 5_100)];
+
+        let consistent = [read(50, 5_200, 5_210), read(50, 5_220, 5_230)];
+        let judgement = judge_continued(&[&writes[..], &consistent].concat(), TimeScope::Run);
+        assert_eq!(judgement.verdict, Verdict::Pass);
+
+        let alternating = [
+            read(50, 5_200, 5_210),
+            read(51, 5_220, 5_230),
+            read(50, 5_240, 5_250),
+        ];
+        let judgement = judge_continued(&[&writes[..], &alternating].concat(), TimeScope::Run);
+        assert_eq!(judgement.verdict, Verdict::Fail);
+        assert_mentions(
+            &judgement,
+            "register/0: no order of its 162 calls explains that reader cp-2 read 51001",
         );
     }
 
     #[test]
-    fn what_was_not_read_or_is_not_remembered_is_inconclusive() {
+    fn a_write_that_was_not_reported_or_acknowledged_may_be_read() {
+        // A lost agent did not report the end of some calls.
+        let unreported = [read(45, 5_000, 5_010)];
         assert_eq!(
-            judged(&[write(1, (2_000, 2_010))], Over::Step).0,
+            judge_continued(&unreported, TimeScope::Run).verdict,
+            Verdict::Pass
+        );
+
+        let unacknowledged = ClientCall {
+            end: CallEnd::Unknown { why: "late".into() },
+            ..write(41, 4_500, 4_600)
+        };
+        let mut calls = vec![
+            unacknowledged,
+            read(39, 4_700, 4_710),
+            read(41, 5_000, 5_010),
+        ];
+        assert_eq!(
+            judge_continued(&calls, TimeScope::Run).verdict,
+            Verdict::Pass,
+            "it took effect late"
+        );
+
+        calls.push(read(39, 5_100, 5_110));
+        assert_eq!(
+            judge_continued(&calls, TimeScope::Run).verdict,
+            Verdict::Fail,
+            "once it was read, it must stay"
+        );
+    }
+
+    #[test]
+    fn is_inconclusive_without_reads_or_with_forgotten_calls() {
+        assert_eq!(
+            judge(&[write(1, 2_000, 2_010)], TimeScope::Step).verdict,
             Verdict::Inconclusive
         );
-        let many: Vec<ClientCall> = (0..5_000).map(|n| read(0, (n, n + 1))).collect();
-        assert_eq!(
-            judged(&many, Over::Run),
-            (
-                Verdict::Inconclusive,
-                "0 of 4096 reads of 1 registers; register/0: not all of its calls were recorded"
-                    .into()
-            )
+
+        let many: Vec<ClientCall> = (0..5_000).map(|ms| read(0, ms, ms + 1)).collect();
+        assert_judgement(
+            &judge(&many, TimeScope::Run),
+            Verdict::Inconclusive,
+            "0 of 4096 reads of 1 registers; register/0: not all of its calls were recorded",
         );
         assert_eq!(
-            judged(&many, Over::Step).0,
+            judge(&many, TimeScope::Step).verdict,
             Verdict::Pass,
-            "those of the step are"
+            "those of the step were recorded"
         );
     }
 }

@@ -7,11 +7,12 @@ use async_trait::async_trait;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-use super::join_output::{MissingLine, find_missing_line};
-use super::join_results::{ends, explained, total};
-use super::{Ask, Check, Expectation, READY, Seen, StepKind, noise};
-use crate::event::{Judgement, SpanKind, Verdict};
-use crate::state::{ClusterState, Noise};
+use super::join_output::find_missing_line;
+use super::join_results::{are_all_spans_known, ended_joins, sum_spans};
+use super::{Ask, Check, Conclusion, Expectation, READY_TIMEOUT, Seen, StepKind, noise};
+use crate::event::{Judgement, SpanKind};
+use crate::state::{KubeadmRun, Noise};
+use crate::sys::time_range::DurationRange;
 use crate::workflow::{Compare, Span, When};
 
 /// How long the task, its joins and their parts take.
@@ -64,323 +65,304 @@ impl Expectation for Time {
         self.when.as_ref()
     }
 
-    fn check(&self, at: &mut Check<'_, '_>) {
-        if self.describe().is_empty() {
-            at.wrong_with("`time` expects nothing", "add step, node or span");
+    fn check(&self, context: &mut Check<'_, '_>) {
+        if self.step.is_none() && !self.is_about_joins() {
+            context.report_with_help("`time` expects nothing", "add step, node or span");
         }
-        if matches!(at.step, StepKind::None) && self.step.is_some() {
-            at.key("step").wrong("a task without a step takes no time");
+        if matches!(context.step, StepKind::None) && self.step.is_some() {
+            context
+                .at_key("step")
+                .report("a task without a step takes no time");
         }
-        // a group may contain tasks that join nodes
-        let joins = matches!(
-            at.step,
-            StepKind::Join(_) | StepKind::Scale | StepKind::Group
-        );
-        for (key, there) in [
-            ("node", self.node.is_some()),
-            ("span", !self.span.is_empty()),
-        ] {
-            if there && !joins {
-                at.key(key).wrong_with(
-                    format!("`{key}` needs nodes that join, but this task joins none"),
-                    "move it to a task with join, scale or group",
-                );
-            }
+        if self.node.is_some() {
+            require_joins(context, "node");
         }
-        at.bounds("step", self.step);
-        at.bounds("node", self.node);
+        if !self.span.is_empty() {
+            require_joins(context, "span");
+        }
+
+        context.check_bounds("step", self.step);
+        context.check_bounds("node", self.node);
         for bounds in self.span.values() {
-            at.bounds("span", Some(*bounds));
+            context.check_bounds("span", Some(*bounds));
         }
     }
 
     fn describe(&self) -> String {
-        let part = |name: &str, bounds: Option<Compare<Span>>| {
-            bounds.map(|bounds| format!("{name} {bounds}"))
-        };
-        let spans = self
-            .span
-            .iter()
-            .map(|(kind, bounds)| format!("{} {bounds}", kind.as_str()));
-        [part("step", self.step), part("node", self.node)]
-            .into_iter()
-            .flatten()
-            .chain(spans)
-            .collect::<Vec<_>>()
-            .join(", ")
+        let mut parts = Vec::new();
+        if let Some(bounds) = self.step {
+            parts.push(format!("step {bounds}"));
+        }
+        if let Some(bounds) = self.node {
+            parts.push(format!("node {bounds}"));
+        }
+        for (kind, bounds) in &self.span {
+            parts.push(format!("{} {bounds}", kind.as_str()));
+        }
+        parts.join(", ")
     }
 
-    async fn gather(&self, ask: &Ask<'_>) {
-        // the parts of a join are known once the Node object is Ready
-        if self.node.is_some() || !self.span.is_empty() {
-            ask.until_seen(READY, |seen| explained(seen.state, seen.window))
-                .await;
+    async fn gather(&self, context: &Ask<'_>) {
+        // The parts of a join are known once the Node object is Ready.
+        if self.is_about_joins() {
+            context.wait_until(READY_TIMEOUT, are_all_spans_known).await;
         }
     }
 
-    /// Judges each bound.
-    fn judge(&self, seen: &Seen<'_>) -> Vec<Judgement> {
-        let (record, window) = (seen.state, seen.window);
-        let noise = record.measures.noise(window.from, window.to);
-        let joined = ends(record, window);
-        let over = |name: &str, kind, bounds| {
-            let mut evidence = Vec::new();
-            let mut times = Vec::new();
-            for (node, runs) in &joined {
-                let missing =
-                    find_missing_line(record, node, runs).filter(|_| kind != SpanKind::Join);
-                let time = match (total(record, window, node, kind), missing) {
-                    (None, _) => Measured::Unfinished,
-                    (Some(_), Some(line)) => Measured::Unreliable(line),
-                    (Some((took, seqs)), None) => {
-                        evidence.extend(seqs);
-                        Measured::Took(took)
-                    }
-                };
-                times.push(((*node).to_owned(), time));
-            }
-            judgement(record, name, bounds, &times, evidence, noise.as_ref())
+    fn judge(&self, context: &Seen<'_>) -> Vec<Judgement> {
+        let time_judge = TimeJudge {
+            context: *context,
+            noise: context.noise(),
         };
-        let took = (
-            "it".to_owned(),
-            Measured::Took(seen.ended.since(window.from)),
-        );
-        let step = self
-            .step
-            .map(|bounds| judgement(record, "step", bounds, &[took], Vec::new(), noise.as_ref()));
-        let node = self.node.map(|bounds| over("node", SpanKind::Join, bounds));
-        let span = self
-            .span
-            .iter()
-            .map(|(kind, bounds)| over(&format!("span {}", kind.as_str()), *kind, *bounds));
-        step.into_iter().chain(node).chain(span).collect()
+        let mut judgements = Vec::new();
+
+        if let Some(bounds) = self.step {
+            let conclusion = time_judge.judge_step(bounds);
+            judgements.push(conclusion.into_judgement("time step", bounds.to_string()));
+        }
+        if let Some(bounds) = self.node {
+            let conclusion = time_judge.judge_joins(SpanKind::Join, bounds);
+            judgements.push(conclusion.into_judgement("time node", bounds.to_string()));
+        }
+        for (&kind, &bounds) in &self.span {
+            let name = format!("time span {}", kind.as_str());
+            let conclusion = time_judge.judge_joins(kind, bounds);
+            judgements.push(conclusion.into_judgement(name, bounds.to_string()));
+        }
+        judgements
     }
 }
 
-/// What is known of a time.
-enum Measured {
-    Took(Duration),
-    Unfinished,
-    Unreliable(MissingLine),
+impl Time {
+    fn is_about_joins(&self) -> bool {
+        self.node.is_some() || !self.span.is_empty()
+    }
 }
 
-fn judgement(
-    record: &ClusterState,
-    name: &str,
-    bounds: Compare<Span>,
-    seen: &[(String, Measured)],
-    evidence: Vec<u64>,
-    noise: Option<&Noise>,
-) -> Judgement {
-    let each = seen.iter().map(|(_, took)| match took {
-        Measured::Took(took) => noise::bound(record, &bounds, (*took, *took), noise.is_some()),
-        Measured::Unfinished | Measured::Unreliable(_) => Verdict::Inconclusive,
-    });
-    let verdict = each.max().unwrap_or(Verdict::Inconclusive);
-    let words = seen.iter().map(|(who, took)| match took {
-        Measured::Took(took) => format!("{who} took {}", Span(*took)),
-        Measured::Unfinished => format!("{who} was not observed until its end"),
-        Measured::Unreliable(line) => format!("{who}: {line}"),
-    });
-    let saw = if seen.is_empty() {
-        "no node joined in this step".to_owned()
-    } else {
-        words.collect::<Vec<_>>().join(", ")
-    };
-    let saw = noise::mention(saw, verdict, noise);
-    Judgement {
-        name: format!("time {name}"),
-        verdict,
-        wanted: bounds.to_string(),
-        saw,
-        evidence,
+/// Reports a mistake at `key` if no node joins in the task.
+fn require_joins(context: &mut Check<'_, '_>, key: &'static str) {
+    // A group may contain tasks that join nodes.
+    if !matches!(
+        context.step,
+        StepKind::Join(_) | StepKind::Scale | StepKind::Group
+    ) {
+        context.at_key(key).report_with_help(
+            format!("`{key}` needs nodes that join, but this task joins none"),
+            "move it to a task with join, scale or group",
+        );
+    }
+}
+
+/// Judges the times of one task.
+struct TimeJudge<'a> {
+    context: Seen<'a>,
+    noise: Option<Noise>,
+}
+
+impl TimeJudge<'_> {
+    fn judge_step(&self, bounds: Compare<Span>) -> Conclusion {
+        let took = self.context.ended.since(self.context.window.from);
+        self.judge_duration("it", took, bounds)
+            .with_noise(self.noise.as_ref())
+    }
+
+    /// Judges the time that each join has spent on one kind of part.
+    fn judge_joins(&self, kind: SpanKind, bounds: Compare<Span>) -> Conclusion {
+        let mut parts = Vec::new();
+        for (node, runs) in ended_joins(&self.context) {
+            parts.push(self.judge_join(node, &runs, kind, bounds));
+        }
+        if parts.is_empty() {
+            parts.push(Conclusion::inconclusive("no node joined in this step"));
+        }
+
+        Conclusion::combine(parts, ", ").with_noise(self.noise.as_ref())
+    }
+
+    fn judge_join(
+        &self,
+        node: &str,
+        runs: &[&KubeadmRun],
+        kind: SpanKind,
+        bounds: Compare<Span>,
+    ) -> Conclusion {
+        let Some(sum) = sum_spans(&self.context, node, kind) else {
+            return Conclusion::inconclusive(format!("{node} was not observed until its end"));
+        };
+
+        // The time of the whole join does not depend on kubeadm's lines.
+        if kind != SpanKind::Join
+            && let Some(missing_line) = find_missing_line(self.context.state, node, runs)
+        {
+            return Conclusion::inconclusive(format!("{node}: {missing_line}"));
+        }
+
+        self.judge_duration(node, sum.took, bounds)
+            .with_evidence(sum.evidence)
+    }
+
+    fn judge_duration(&self, subject: &str, took: Duration, bounds: Compare<Span>) -> Conclusion {
+        let was_busy = self.noise.is_some();
+        let verdict = noise::judge_duration(
+            self.context.state,
+            &bounds,
+            DurationRange::exactly(took),
+            was_busy,
+        );
+        Conclusion::new(verdict, format!("{subject} took {}", Span(took)))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::{Entry, EtcdMetrics, Event};
-    use crate::expect::Window;
-    use crate::expect::registry::test;
-    use crate::state::Stretch;
-    use crate::sys::clock::Stamp;
+    use crate::event::{Event, Verdict};
+    use crate::expect::fixture::{
+        apply_event, assert_judgement, assert_mentions, at_most, at_second, between_seconds,
+        judge_all, record_fsync_time, seconds, strings, verdicts_of, with_context,
+    };
+    use crate::state::{ClusterState, Stretch};
 
-    fn at(s: u64) -> Stamp {
-        Stamp {
-            mono: s * 1_000_000_000,
-            wall: jiff::Timestamp::UNIX_EPOCH,
-        }
+    fn add_span(state: &mut ClusterState, kind: SpanKind, began_second: u64, took_seconds: u64) {
+        let span = Stretch {
+            kind,
+            began: at_second(began_second),
+            took: Duration::from_secs(took_seconds),
+        };
+        let node = state.nodes.entry("cp-2".into()).or_default();
+        node.spans.push((span, began_second));
     }
 
-    /// A join of 20 s with two preflight checks of 3 s in total; its parts may be incomplete.
-    fn record(entry: bool) -> ClusterState {
-        let mut record = ClusterState::default();
-        let mut hear = |s, event| {
-            record.apply(&Entry {
-                seq: s,
-                at: at(s),
-                event,
-            })
+    /// kubeadm has ended, with two preflight checks of 3 s in total, but its node is not Ready.
+    fn unfinished_join() -> ClusterState {
+        let mut state = ClusterState::default();
+        let started = Event::KubeadmStarted {
+            node: "cp-2".into(),
+            argv: strings(&["kubeadm", "join"]),
         };
-        hear(
-            10,
-            Event::KubeadmStarted {
-                node: "cp-2".into(),
-                argv: ["kubeadm", "join"].map(str::to_owned).into(),
-            },
-        );
+        apply_event(&mut state, 10, at_second(10), started);
+
         for line in [
             "[preflight] Discovering cluster-info",
             "[preflight] Fetching init configuration",
             "[kubelet-start] Starting the kubelet",
             "[kubelet-check] Waiting for a healthy kubelet",
         ] {
-            hear(
-                11,
-                Event::KubeadmLine {
-                    node: "cp-2".into(),
-                    seen: at(11),
-                    line: line.into(),
-                },
-            );
-        }
-        hear(
-            25,
-            Event::KubeadmFinished {
+            let printed = Event::KubeadmLine {
                 node: "cp-2".into(),
-                code: Some(0),
-                phase: None,
-                error: None,
-                took: Duration::ZERO,
-            },
-        );
-        let mut span = |kind, began, took| {
-            let stretch = Stretch {
-                kind,
-                began: at(began),
-                took: Duration::from_secs(took),
+                seen: at_second(11),
+                line: line.into(),
             };
-            record
-                .nodes
-                .entry("cp-2".into())
-                .or_default()
-                .spans
-                .push((stretch, began));
+            apply_event(&mut state, 11, at_second(11), printed);
+        }
+
+        let finished = Event::KubeadmFinished {
+            node: "cp-2".into(),
+            code: Some(0),
+            phase: None,
+            error: None,
+            took: Duration::ZERO,
         };
-        span(SpanKind::Preflight, 10, 1);
-        span(SpanKind::Preflight, 12, 2);
-        if entry {
-            span(SpanKind::Join, 10, 20);
-        }
-        record
+        apply_event(&mut state, 25, at_second(25), finished);
+
+        add_span(&mut state, SpanKind::Preflight, 10, 1);
+        add_span(&mut state, SpanKind::Preflight, 12, 2);
+        state
     }
 
-    fn most(s: u64) -> Compare<Span> {
-        Compare {
-            equals: None,
-            min: None,
-            max: Some(Span(Duration::from_secs(s))),
+    /// The same join, whose node was Ready after 20 s.
+    fn finished_join() -> ClusterState {
+        let mut state = unfinished_join();
+        add_span(&mut state, SpanKind::Join, 10, 20);
+        state
+    }
+
+    fn max_times(step: u64, node: u64, preflight: u64) -> Time {
+        Time {
+            step: Some(at_most(seconds(step))),
+            span: [(SpanKind::Preflight, at_most(seconds(preflight)))].into(),
+            ..max_node_time(node)
         }
     }
 
-    fn verdicts(wanted: &Time, record: &ClusterState) -> Vec<(Verdict, String)> {
-        let judged = test::judge(wanted, record, (at(5), at(26)));
-        judged
-            .into_iter()
-            .map(|judgement| (judgement.verdict, judgement.saw))
-            .collect()
+    fn max_node_time(max_seconds: u64) -> Time {
+        Time {
+            node: Some(at_most(seconds(max_seconds))),
+            ..Time::default()
+        }
+    }
+
+    fn judge<const N: usize>(expected: &Time, state: &ClusterState) -> [Judgement; N] {
+        let judgements = judge_all(expected, state, between_seconds(5, 26));
+        judgements.try_into().expect("one judgement for each bound")
     }
 
     #[test]
-    fn step_node_and_span_have_bounds_of_their_own() {
-        let wanted = |s: [u64; 3]| Time {
-            step: Some(most(s[0])),
-            node: Some(most(s[1])),
-            span: [(SpanKind::Preflight, most(s[2]))].into(),
-            when: None,
-        };
-        let pass = ["it took 21.0s", "cp-2 took 20.0s", "cp-2 took 3.0s"]
-            .map(|saw| (Verdict::Pass, saw.to_owned()));
-        assert_eq!(verdicts(&wanted([21, 20, 3]), &record(true)), pass);
-        let fails: Vec<Verdict> = verdicts(&wanted([20, 19, 2]), &record(true))
-            .into_iter()
-            .map(|(verdict, _)| verdict)
-            .collect();
-        assert_eq!(fails, [Verdict::Fail; 3]);
-        let none = Time {
-            span: [(SpanKind::SlotWait, most(1))].into(),
+    fn step_node_and_span_have_separate_bounds() {
+        let [step, node, span] = judge(&max_times(21, 20, 3), &finished_join());
+        assert_judgement(&step, Verdict::Pass, "it took 21.0s");
+        assert_judgement(&node, Verdict::Pass, "cp-2 took 20.0s");
+        assert_judgement(&span, Verdict::Pass, "cp-2 took 3.0s");
+
+        let too_slow = judge::<3>(&max_times(20, 19, 2), &finished_join());
+        assert_eq!(verdicts_of(&too_slow), [Verdict::Fail; 3]);
+    }
+
+    #[test]
+    fn a_part_that_did_not_happen_takes_no_time() {
+        let expected = Time {
+            span: [(SpanKind::SlotWait, at_most(seconds(1)))].into(),
             ..Time::default()
         };
-        assert_eq!(
-            verdicts(&none, &record(true)),
-            [(Verdict::Pass, "cp-2 took 0ms".into())],
-            "it never had to wait"
-        );
+        let [slot_wait] = judge(&expected, &finished_join());
+        assert_judgement(&slot_wait, Verdict::Pass, "cp-2 took 0ms");
     }
 
     #[test]
-    fn what_was_not_told_to_its_end_is_inconclusive() {
-        let wanted = Time {
-            node: Some(most(20)),
-            ..Time::default()
-        };
-        assert_eq!(
-            verdicts(&wanted, &record(false)),
-            [(
-                Verdict::Inconclusive,
-                "cp-2 was not observed until its end".into()
-            )]
+    fn a_join_that_was_not_observed_to_its_end_is_inconclusive() {
+        let [unfinished] = judge(&max_node_time(20), &unfinished_join());
+        assert_judgement(
+            &unfinished,
+            Verdict::Inconclusive,
+            "cp-2 was not observed until its end",
         );
-        assert_eq!(
-            verdicts(&wanted, &ClusterState::default()),
-            [(Verdict::Inconclusive, "no node joined in this step".into())]
+
+        let [no_join] = judge(&max_node_time(20), &ClusterState::default());
+        assert_judgement(
+            &no_join,
+            Verdict::Inconclusive,
+            "no node joined in this step",
         );
-        let window = Window {
-            from: at(5),
-            to: at(40),
-        };
-        assert_eq!(
-            (
-                explained(&record(false), window),
-                explained(&record(true), window)
-            ),
-            (false, true)
-        );
+
+        let task = between_seconds(5, 40);
+        assert!(!with_context(
+            &unfinished_join(),
+            task,
+            &[],
+            are_all_spans_known
+        ));
+        assert!(with_context(
+            &finished_join(),
+            task,
+            &[],
+            are_all_spans_known
+        ));
     }
 
     #[test]
-    fn on_a_machine_that_is_too_busy_only_what_was_short_is_decided() {
-        let mut noisy = record(true);
-        noisy.measures.metrics(
-            "cp-1",
-            at(1),
-            &EtcdMetrics {
-                fsync_p99: Some(2.0),
-                ..EtcdMetrics::default()
-            },
-        );
-        let judged = |max| {
-            verdicts(
-                &Time {
-                    node: Some(most(max)),
-                    ..Time::default()
-                },
-                &noisy,
-            )
-            .remove(0)
-        };
-        let (verdict, saw) = judged(1);
-        assert_eq!(verdict, Verdict::Inconclusive);
-        assert!(
-            saw.contains("cp-2 took 20.0s; but the disk was slow"),
-            "{saw}"
-        );
-        let (verdict, saw) = judged(60);
-        assert_eq!(verdict, Verdict::Pass);
-        assert!(
-            saw.contains("cp-2 took 20.0s; the verdict holds although the disk was slow"),
-            "{saw}"
+    fn on_a_busy_machine_only_a_short_time_is_conclusive() {
+        let mut state = finished_join();
+        record_fsync_time(&mut state, at_second(1), 2.0);
+
+        let [too_long] = judge(&max_node_time(1), &state);
+        assert_eq!(too_long.verdict, Verdict::Inconclusive);
+        assert_mentions(&too_long, "cp-2 took 20.0s; but the disk was slow");
+
+        let [in_time] = judge(&max_node_time(60), &state);
+        assert_eq!(in_time.verdict, Verdict::Pass);
+        assert_mentions(
+            &in_time,
+            "cp-2 took 20.0s; the verdict holds although the disk was slow",
         );
     }
 }

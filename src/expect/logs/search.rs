@@ -7,6 +7,7 @@ use thiserror::Error;
 
 use crate::agent::{AgentError, Output, PROBE_SOURCE};
 use crate::cluster::node::{Node, NodeError};
+use crate::expect::Component;
 use crate::sys::wait::timeout;
 
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
@@ -14,7 +15,7 @@ const SCRIPT: &str = include_str!("search.sh");
 
 /// A search for a text in the lines since a time.
 pub(super) struct Search<'a> {
-    pub(super) component: &'a str,
+    pub(super) component: Component,
     pub(super) text: &'a str,
     pub(super) from: Timestamp,
     /// Did the component run at that time? Then a log that begins later is incomplete.
@@ -41,18 +42,25 @@ pub(super) enum SearchError {
     TimedOut,
     #[error("its log is empty")]
     Empty,
-    #[error("{0}")]
-    Unread(String),
+    /// The script has said why in its last line.
+    #[error("{last_line}")]
+    Unreadable { last_line: String },
+    #[error("the search ended with exit code {0}")]
+    Exited(i32),
+    #[error("the search was killed")]
+    Killed,
 }
 
 impl Search<'_> {
     pub(super) async fn run_in(&self, node: &Node) -> Result<SearchResult, SearchError> {
-        match node.etcd_log() {
-            Some(file) => self.search_etcd_file(&String::from_utf8_lossy(&node.read(file).await?)),
-            None => timeout(SEARCH_TIMEOUT, self.run_script(node))
-                .await
-                .map_err(|_| SearchError::TimedOut)?,
+        if let Some(file) = node.etcd_log() {
+            let log = node.read(file).await?;
+            return self.search_etcd_file(&String::from_utf8_lossy(&log));
         }
+
+        timeout(SEARCH_TIMEOUT, self.run_script(node))
+            .await
+            .map_err(|_| SearchError::TimedOut)?
     }
 
     async fn run_script(&self, node: &Node) -> Result<SearchResult, SearchError> {
@@ -71,7 +79,7 @@ impl Search<'_> {
         let from = format!("{:.9}", self.from);
         let second = self.from.as_second().to_string();
         let was_running = self.was_running.to_string();
-        let ignored = if self.component == "etcd" {
+        let ignored = if self.component == Component::Etcd {
             probe_address()
         } else {
             String::new()
@@ -82,7 +90,7 @@ impl Search<'_> {
             "-c",
             SCRIPT,
             "joinder",
-            self.component,
+            self.component.as_str(),
             self.text,
             &from,
             &second,
@@ -120,34 +128,32 @@ fn result_of_script(
     code: Option<i32>,
     last_line: Option<String>,
 ) -> Result<SearchResult, SearchError> {
-    match code {
-        Some(0) => Ok(SearchResult::Found),
-        Some(10) => Ok(SearchResult::NotFound),
-        Some(11) => Ok(SearchResult::NeverRan),
-        Some(code) => {
-            Err(SearchError::Unread(last_line.unwrap_or_else(|| {
-                format!("the search ended with exit code {code}")
-            })))
-        }
-        None => Err(SearchError::Unread("the search was killed".into())),
+    match (code, last_line) {
+        (Some(0), _) => Ok(SearchResult::Found),
+        (Some(10), _) => Ok(SearchResult::NotFound),
+        (Some(11), _) => Ok(SearchResult::NeverRan),
+        (Some(_), Some(last_line)) => Err(SearchError::Unreadable { last_line }),
+        (Some(code), None) => Err(SearchError::Exited(code)),
+        (None, _) => Err(SearchError::Killed),
     }
 }
 
-/// The lines of etcd's own log since a time. Lines without a timestamp, as in a panic, belong to the line before them.
+/// The lines of etcd's log since a time. Lines without a timestamp, as in a panic, belong to the line before them.
 fn lines_since(log: &str, from: Timestamp) -> impl Iterator<Item = &str> {
-    let time = |line: &str| {
-        line.split_once(r#""ts":""#)?
-            .1
-            .split('"')
-            .next()?
-            .parse::<Timestamp>()
-            .ok()
-    };
     let mut is_new = false;
     log.lines().filter(move |line| {
-        is_new = time(line).map_or(is_new, |at| at >= from);
+        if let Some(time) = parse_timestamp(line) {
+            is_new = time >= from;
+        }
         is_new
     })
+}
+
+/// The field `ts` of a line of JSON.
+fn parse_timestamp(line: &str) -> Option<Timestamp> {
+    let (_, after_key) = line.split_once(r#""ts":""#)?;
+    let value = after_key.split('"').next()?;
+    value.parse().ok()
 }
 
 #[cfg(test)]
@@ -161,7 +167,7 @@ mod tests {
     const NEW: &str = "2026-12-01T10:00:05.000000000Z stderr F all well\n";
     const PANIC: &str = "2026-12-01T10:00:06.000000000Z stderr F panic\n";
 
-    fn search(component: &str, was_running: bool) -> Search<'_> {
+    fn search(component: Component, was_running: bool) -> Search<'static> {
         Search {
             component,
             text: "panic",
@@ -199,7 +205,9 @@ mod tests {
 
     #[test]
     fn a_journal_that_is_unreadable_or_incomplete_proves_nothing() {
-        let (never_started, started) = ("echo 0", "echo 77");
+        let never_started = "echo 0";
+        let started = "echo 77";
+
         for (journalctl, systemctl, was_running, expected) in [
             ("echo 1.0 panic", started, true, "Found"),
             ("echo 1.0 all well", started, true, "NotFound"),
@@ -222,7 +230,7 @@ mod tests {
             ("echo 1.0 all well", "exit 3", true, "journald does not run"),
         ] {
             let result = run_script(
-                &search("kubelet", was_running),
+                &search(Component::Kubelet, was_running),
                 &[
                     ("bin/journalctl".into(), journalctl),
                     ("bin/systemctl".into(), systemctl),
@@ -264,26 +272,29 @@ mod tests {
                 .iter()
                 .map(|(name, log)| (format!("log/pods/kube-system_etcd-a_1/etcd/{name}"), *log))
                 .collect();
-            let result = run_script(&search("etcd", was_running), &files);
+            let result = run_script(&search(Component::Etcd, was_running), &files);
             assert!(result.starts_with(expected), "{logs:?}: {result}");
         }
     }
 
+    fn search_file(log: &str) -> Option<SearchResult> {
+        search(Component::Etcd, true).search_etcd_file(log).ok()
+    }
+
     #[test]
-    fn lines_of_etcds_own_file_count_from_their_own_time_on() {
+    fn lines_of_an_etcd_without_kubernetes_count_by_their_timestamps() {
         let old = "{\"ts\":\"2026-12-01T10:00:00.5Z\",\"msg\":\"old\"}\nold panic\n";
         let new = format!("{old}{{\"ts\":\"2026-12-01T10:00:01Z\",\"msg\":\"new\"}}\n");
-        let result = |log: &str| search("etcd", true).search_etcd_file(log).ok();
 
-        assert_eq!(result(old), Some(SearchResult::NotFound));
+        assert_eq!(search_file(old), Some(SearchResult::NotFound));
         assert_eq!(
-            result(&format!("{new}panic: new")),
+            search_file(&format!("{new}panic: new")),
             Some(SearchResult::Found)
         );
         assert_eq!(
-            result(&format!("{new}panic from {PROBE_SOURCE}:4711")),
+            search_file(&format!("{new}panic from {PROBE_SOURCE}:4711")),
             Some(SearchResult::NotFound)
         );
-        assert_eq!(result(""), None);
+        assert_eq!(search_file(""), None);
     }
 }

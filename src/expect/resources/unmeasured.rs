@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use crate::event::upstream::etcd::metric;
 use crate::event::{EtcdMetrics, MemberId, Moment};
+use crate::expect::Component;
 use crate::state::{ClusterState, Life, Measure, NodeState};
 use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
 
 /// What has run for this long has been measured: that happens once a second.
-const FIRST_MEASUREMENT: Duration = Duration::from_secs(2);
+const TIME_TO_FIRST_MEASUREMENT: Duration = Duration::from_secs(2);
 
 /// Why a node's amount is unknown. What was measured of it is only a lower bound.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,7 +30,7 @@ pub(super) enum Unmeasured {
 impl fmt::Display for Unmeasured {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Lost(why) => write!(f, "was not measured until the end: {why}"),
+            Self::Lost(reason) => write!(f, "was not measured until the end: {reason}"),
             Self::NoMetric(name) => write!(
                 f,
                 "was not measured: its etcd does not report the metric {name}"
@@ -42,10 +44,9 @@ impl fmt::Display for Unmeasured {
 /// One measure of one component over a time.
 pub(super) struct Coverage<'a> {
     pub(super) state: &'a ClusterState,
-    pub(super) component: &'a str,
+    pub(super) component: Component,
     pub(super) measure: Measure,
-    pub(super) from: Stamp,
-    pub(super) to: Stamp,
+    pub(super) range: TimeRange,
     /// Whether values from before that time are needed too.
     pub(super) needs_earlier: bool,
 }
@@ -53,21 +54,23 @@ pub(super) struct Coverage<'a> {
 impl Coverage<'_> {
     /// The nodes whose amounts are unknown. Nodes that the workflow has removed or keeps down are not among them.
     pub(super) fn unmeasured_nodes(&self) -> BTreeMap<String, Unmeasured> {
-        let is_kept_down = |name: &str| {
-            self.state
-                .downs
-                .iter()
-                .any(|down| down.node == name && down.told_back.is_none())
-        };
-        let nodes = self
-            .state
-            .nodes
-            .iter()
-            .filter(|(name, node)| !node.gone && !is_kept_down(name));
+        let mut unmeasured = BTreeMap::new();
+        for (name, node) in &self.state.nodes {
+            if node.gone || self.is_held_down(name) {
+                continue;
+            }
+            if let Some(reason) = self.check_node(name, node) {
+                unmeasured.insert(name.clone(), reason);
+            }
+        }
+        unmeasured
+    }
 
-        nodes
-            .filter_map(|(name, node)| Some((name.clone(), self.check_node(name, node)?)))
-            .collect()
+    fn is_held_down(&self, name: &str) -> bool {
+        self.state
+            .downs
+            .iter()
+            .any(|down| down.node == name && down.told_back.is_none())
     }
 
     fn check_node(&self, name: &str, node: &NodeState) -> Option<Unmeasured> {
@@ -77,55 +80,62 @@ impl Coverage<'_> {
         if !self.should_run(name, node) {
             return None;
         }
-        if let Some(why) = self.state.lost(name) {
-            return Some(Unmeasured::Lost(why.to_owned()));
+        if let Some(reason) = self.state.lost(name) {
+            return Some(Unmeasured::Lost(reason.to_owned()));
         }
         if !self.has_value(name, self.component, self.measure) {
             return Some(Unmeasured::NoValue);
         }
 
-        let earlier = self
-            .state
-            .measures
-            .before(self.component, self.measure, self.from);
-        let lacks_earlier =
-            self.needs_earlier && !earlier.contains_key(name) && self.ran_before(name, node);
-        lacks_earlier.then_some(Unmeasured::NoEarlierValue)
+        if self.needs_earlier && !self.has_earlier_value(name) && self.ran_before(name, node) {
+            return Some(Unmeasured::NoEarlierValue);
+        }
+        None
     }
 
     /// Whether the component runs on the node, as far as that is known.
     fn should_run(&self, name: &str, node: &NodeState) -> bool {
-        let was_ever_measured = |component| {
-            self.state
-                .measures
-                .latest(name)
-                .any(|(other, _)| other == component)
-        };
-        let is_observed =
-            node.has_member || self.state.lost(name).is_some() || was_ever_measured("node");
+        let is_observed = node.has_member
+            || self.state.lost(name).is_some()
+            || self.was_ever_measured(name, Component::Node);
 
         match self.component {
-            "node" => is_observed,
-            "etcd" => self
+            Component::Node => is_observed,
+            Component::Etcd => self
                 .state
                 .last(name)
                 .is_some_and(|sample| sample.status.is_some()),
-            "kube-apiserver" if !node.has_member => false,
+            Component::KubeApiserver if !node.has_member => false,
             component if self.has_value(name, component, Measure::Cpu) => true,
             component => {
-                // if the node is measured, and the component only was, then its process has ended
-                let has_ended =
-                    was_ever_measured(component) && self.has_value(name, "node", Measure::Cpu);
+                // If the node is measured, and the component only was, then its process has ended.
+                let has_ended = self.was_ever_measured(name, component)
+                    && self.has_value(name, Component::Node, Measure::Cpu);
                 is_observed && joined_at(node).is_some() && !has_ended
             }
         }
     }
 
-    fn has_value(&self, name: &str, component: &str, measure: Measure) -> bool {
+    fn was_ever_measured(&self, name: &str, component: Component) -> bool {
         self.state
             .measures
-            .of(component, measure, self.from, self.to)
-            .contains_key(name)
+            .latest(name)
+            .any(|(measured, _)| measured == component.as_str())
+    }
+
+    fn has_value(&self, name: &str, component: Component, measure: Measure) -> bool {
+        let TimeRange { start, end } = self.range;
+        let values = self
+            .state
+            .measures
+            .of(component.as_str(), measure, start, end);
+        values.contains_key(name)
+    }
+
+    fn has_earlier_value(&self, name: &str) -> bool {
+        let measures = &self.state.measures;
+        let values = measures.before(self.component.as_str(), self.measure, self.range.start);
+        values.contains_key(name)
     }
 
     fn ran_before(&self, name: &str, node: &NodeState) -> bool {
@@ -133,18 +143,20 @@ impl Coverage<'_> {
             .state
             .moments(name)
             .and_then(|moments| moments.get(&Moment::Started))
-            .map(|sight| sight.at);
+            .map(|started| started.at);
         let since = match self.component {
-            "etcd" => member_started,
+            Component::Etcd => member_started,
             _ => joined_at(node).or(member_started),
         };
-        since.is_some_and(|since| since.after(FIRST_MEASUREMENT) < self.from)
+        since.is_some_and(|since| since.after(TIME_TO_FIRST_MEASUREMENT) < self.range.start)
     }
 
     /// A metric that the node's member must have, and that reads as nothing.
     fn missing_metric(&self, name: &str, node: &NodeState) -> Option<&'static str> {
-        let (seen, metrics) = node.metrics.as_ref().filter(|_| self.component == "etcd")?;
-        if *seen < self.from && !self.should_run(name, node) {
+        let (Component::Etcd, Some((read_at, metrics))) = (self.component, &node.metrics) else {
+            return None;
+        };
+        if *read_at < self.range.start && !self.should_run(name, node) {
             return None;
         }
 
@@ -163,17 +175,23 @@ impl Coverage<'_> {
 
     /// Whether the node's member talks to another one. etcd only creates the counters of peers then.
     fn has_peer(&self, name: &str, metrics: &EtcdMetrics) -> bool {
-        let is_running = |life: &&Life| {
-            life.sight(Moment::Started).is_some() && life.sight(Moment::Removed).is_none()
-        };
-        let running = self.state.lives.values().filter(is_running).count();
+        let running_members = self
+            .state
+            .lives
+            .values()
+            .filter(|member| is_running(member))
+            .count();
         let knows_leader = self
             .state
             .last_status(name)
             .is_some_and(|status| status.leader != MemberId(0));
 
-        !metrics.active_peers.is_empty() || running > 1 && knows_leader
+        !metrics.active_peers.is_empty() || (running_members > 1 && knows_leader)
     }
+}
+
+fn is_running(member: &Life) -> bool {
+    member.sight(Moment::Started).is_some() && member.sight(Moment::Removed).is_none()
 }
 
 /// When kubeadm made the node a part of the cluster, unless it was reset since.
@@ -182,5 +200,10 @@ fn joined_at(node: &NodeState) -> Option<Stamp> {
         .kubeadm
         .iter()
         .rfind(|run| matches!(run.command.as_str(), "init" | "join" | "reset"))?;
-    run.ended.filter(|_| run.passed() && run.command != "reset")
+
+    if run.passed() && run.command != "reset" {
+        run.ended
+    } else {
+        None
+    }
 }

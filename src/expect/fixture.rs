@@ -1,0 +1,153 @@
+//! Builds states and judges them, for the tests of expectations.
+
+use std::time::Duration;
+
+use super::{Expectation, Seen, Window};
+use crate::cluster::Topology;
+use crate::event::{
+    Entry, EtcdMetrics, EtcdSample, Event, Evidence, Judgement, Member, MemberId, Verdict,
+};
+use crate::state::ClusterState;
+use crate::sys::clock::Stamp;
+use crate::sys::time_range::TimeRange;
+use crate::workflow::{ClusterSpec, Compare, Span};
+
+pub(super) fn at_ms(ms: u64) -> Stamp {
+    Stamp {
+        mono: ms * 1_000_000,
+        wall: jiff::Timestamp::UNIX_EPOCH,
+    }
+}
+
+pub(super) fn at_second(second: u64) -> Stamp {
+    at_ms(second * 1_000)
+}
+
+pub(super) fn between_ms(start: u64, end: u64) -> TimeRange {
+    TimeRange::new(at_ms(start), at_ms(end))
+}
+
+pub(super) fn between_seconds(start: u64, end: u64) -> TimeRange {
+    TimeRange::new(at_second(start), at_second(end))
+}
+
+pub(super) fn seconds(seconds: u64) -> Span {
+    Span(Duration::from_secs(seconds))
+}
+
+pub(super) fn at_most(max: Span) -> Compare<Span> {
+    Compare {
+        equals: None,
+        min: None,
+        max: Some(max),
+    }
+}
+
+pub(super) fn at_least(min: Span) -> Compare<Span> {
+    Compare {
+        equals: None,
+        min: Some(min),
+        max: None,
+    }
+}
+
+pub(super) fn strings(texts: &[&str]) -> Vec<String> {
+    texts.iter().map(|text| (*text).to_owned()).collect()
+}
+
+/// The voter `cp-ID`.
+pub(super) fn voter(id: u64) -> Member {
+    Member {
+        id: MemberId(id),
+        name: format!("cp-{id}"),
+        ..Member::default()
+    }
+}
+
+/// A sample without a member list, a status or an error.
+pub(super) fn empty_sample(time: Stamp) -> EtcdSample {
+    EtcdSample {
+        seen: time,
+        members: None,
+        status: None,
+        error: None,
+        gap_ms: None,
+        looks: 1,
+        missed: 0,
+    }
+}
+
+pub(super) fn apply_event(state: &mut ClusterState, seq: u64, time: Stamp, event: Event) {
+    state.apply(&Entry {
+        seq,
+        at: time,
+        event,
+    });
+}
+
+/// Records that 99 % of the fsyncs of `cp-1` took up to this many seconds.
+pub(super) fn record_fsync_time(state: &mut ClusterState, time: Stamp, seconds: f64) {
+    let metrics = EtcdMetrics {
+        fsync_p99: Some(seconds),
+        ..EtcdMetrics::default()
+    };
+    state.measures.metrics("cp-1", time, &metrics);
+}
+
+/// Calls `read` with the context of a task that took this time, in a cluster named `joinder`.
+pub(super) fn with_context<T>(
+    state: &ClusterState,
+    task: TimeRange,
+    evidence: &[Evidence],
+    read: impl FnOnce(&Seen<'_>) -> T,
+) -> T {
+    let topology = Topology::of(&ClusterSpec::default(), None).expect("a cluster");
+    read(&Seen {
+        state,
+        topology: &topology,
+        versions: (None, None),
+        window: Window {
+            from: task.start,
+            to: task.end,
+        },
+        ended: task.end,
+        evidence,
+    })
+}
+
+pub(super) fn judge_all(
+    expectation: &dyn Expectation,
+    state: &ClusterState,
+    task: TimeRange,
+) -> Vec<Judgement> {
+    with_context(state, task, &[], |context| expectation.judge(context))
+}
+
+pub(super) fn judge_first(
+    expectation: &dyn Expectation,
+    state: &ClusterState,
+    task: TimeRange,
+    evidence: &[Evidence],
+) -> Judgement {
+    with_context(state, task, evidence, |context| expectation.judge(context)).remove(0)
+}
+
+pub(super) fn verdicts_of(judgements: &[Judgement]) -> Vec<Verdict> {
+    judgements
+        .iter()
+        .map(|judgement| judgement.verdict)
+        .collect()
+}
+
+#[track_caller]
+pub(super) fn assert_judgement(judgement: &Judgement, verdict: Verdict, actual: &str) {
+    assert_eq!(
+        (judgement.verdict, judgement.saw.as_str()),
+        (verdict, actual)
+    );
+}
+
+#[track_caller]
+pub(super) fn assert_mentions(judgement: &Judgement, text: &str) {
+    assert!(judgement.saw.contains(text), "{}", judgement.saw);
+}

@@ -1,0 +1,366 @@
+//! The bounds for one measure of one component, and how measurements are judged against them.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::str::FromStr;
+use std::time::Duration;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::Deserialize;
+use serde::de::{self, Deserializer};
+
+use super::unmeasured::{Coverage, Unmeasured};
+use crate::event::Verdict;
+use crate::expect::{Check, Component, Conclusion, Seen, TimeScope};
+use crate::state::Measure;
+use crate::workflow::{Comparable, Compare, Percent, Size, Span};
+
+/// Measurements by node, in bytes or microseconds.
+type ValuesByNode = BTreeMap<String, u64>;
+
+/// Which nodes' amounts count.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(rename = "Of")]
+pub enum NodeScope {
+    /// Each node separately.
+    #[default]
+    Each,
+    /// The sum of all nodes.
+    Sum,
+    /// The node whose member is etcd's leader at the end.
+    Leader,
+}
+
+/// Bounds for an amount, the time that is covered, and which nodes count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[serde(bound(deserialize = "T: FromStr<Err: std::fmt::Display>"))]
+pub struct Amount<T> {
+    /// Exactly this.
+    pub equals: Option<Limit<T>>,
+    /// At least.
+    pub min: Option<Limit<T>>,
+    /// At most.
+    pub max: Option<Limit<T>>,
+    /// The bounds are percentages, as in `150%`, of this amount. Not for `cpuSeconds` and `peerBytes`, and not with `over: run`.
+    pub ratio_to: Option<RatioTo>,
+    /// The time that is covered.
+    #[serde(default)]
+    pub over: TimeScope,
+    /// Which nodes' amounts count.
+    #[serde(default)]
+    pub of: NodeScope,
+}
+
+/// What percentages refer to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum RatioTo {
+    /// The last value before the task.
+    Before,
+}
+
+/// A bound: an amount, or with `ratioTo` a percentage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limit<T> {
+    Absolute(T),
+    Relative(Percent),
+}
+
+impl<T> Limit<T> {
+    fn absolute(self) -> Option<T> {
+        match self {
+            Self::Absolute(amount) => Some(amount),
+            Self::Relative(_) => None,
+        }
+    }
+
+    fn relative(self) -> Option<Percent> {
+        match self {
+            Self::Absolute(_) => None,
+            Self::Relative(percent) => Some(percent),
+        }
+    }
+}
+
+impl<'de, T: FromStr<Err: Display>> Deserialize<'de> for Limit<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        if text.trim_end().ends_with('%') {
+            text.parse().map(Self::Relative).map_err(de::Error::custom)
+        } else {
+            text.parse().map(Self::Absolute).map_err(de::Error::custom)
+        }
+    }
+}
+
+impl<T: JsonSchema> JsonSchema for Limit<T> {
+    fn schema_name() -> Cow<'static, str> {
+        format!("Limit_{}", T::schema_name()).into()
+    }
+
+    fn json_schema(generator: &mut SchemaGenerator) -> Schema {
+        let amount = generator.subschema_for::<T>();
+        let percent = generator.subschema_for::<Percent>();
+        json_schema!({"description": "An amount; with ratioTo a percentage", "anyOf": [amount, percent]})
+    }
+}
+
+/// The type of an amount.
+pub(super) trait Unit: Comparable + Display {
+    fn from_measurement(value: u64) -> Self;
+}
+
+impl Unit for Size {
+    fn from_measurement(bytes: u64) -> Self {
+        Self(bytes)
+    }
+}
+
+impl Unit for Span {
+    fn from_measurement(microseconds: u64) -> Self {
+        Self(Duration::from_micros(microseconds))
+    }
+}
+
+/// An [`Amount`] of any unit.
+pub(super) trait AnyAmount {
+    fn is_relative(&self) -> bool;
+
+    fn check(&self, context: &mut Check<'_, '_>);
+
+    fn describe_bounds(&self) -> String;
+
+    /// The bounds, with the nodes and the time that they are for.
+    fn describe(&self) -> String;
+
+    fn judge(&self, component: Component, measure: Measure, context: &Seen<'_>) -> Conclusion;
+}
+
+impl<T: Unit> AnyAmount for Amount<T> {
+    fn is_relative(&self) -> bool {
+        self.ratio_to.is_some()
+    }
+
+    fn check(&self, context: &mut Check<'_, '_>) {
+        let limits = [self.equals, self.min, self.max];
+        let has_percentage = limits
+            .iter()
+            .any(|limit| matches!(limit, Some(Limit::Relative(_))));
+        let has_absolute = limits
+            .iter()
+            .any(|limit| matches!(limit, Some(Limit::Absolute(_))));
+
+        match self.ratio_to {
+            None if has_percentage => context.report_with_help(
+                "a percentage needs another amount",
+                "add `ratioTo: before`, or write an amount",
+            ),
+            None => {
+                if let Some(mistake) = self.absolute_bounds().wrong() {
+                    context.report(mistake);
+                }
+            }
+            Some(_) if has_absolute => context.report_with_help(
+                "with `ratioTo` bounds are percentages",
+                "write them as in `max: 150%`",
+            ),
+            Some(RatioTo::Before) if self.over == TimeScope::Run => context
+                .at_key("over")
+                .report("there is no value before the run"),
+            Some(RatioTo::Before) => {
+                if let Some(mistake) = self.relative_bounds().wrong() {
+                    context.report(mistake);
+                }
+            }
+        }
+    }
+
+    fn describe_bounds(&self) -> String {
+        match self.ratio_to {
+            Some(RatioTo::Before) => format!("{} of what it was before", self.relative_bounds()),
+            None => self.absolute_bounds().to_string(),
+        }
+    }
+
+    fn describe(&self) -> String {
+        let nodes = match self.of {
+            NodeScope::Each => "on each node",
+            NodeScope::Sum => "on all nodes together",
+            NodeScope::Leader => "on the leader's node",
+        };
+        let time = match self.over {
+            TimeScope::Step => "",
+            TimeScope::Run => ", since the start of the run",
+        };
+        format!("{} {nodes}{time}", self.describe_bounds())
+    }
+
+    fn judge(&self, component: Component, measure: Measure, context: &Seen<'_>) -> Conclusion {
+        let coverage = Coverage {
+            state: context.state,
+            component,
+            measure,
+            range: context.window.range(self.over),
+            needs_earlier: self.is_relative(),
+        };
+        let measurements = Measurements::collect(&coverage, self.of);
+
+        let mut parts: Vec<Conclusion> = measurements
+            .values
+            .iter()
+            .filter_map(|(node, value)| self.judge_value(node, *value, &measurements))
+            .collect();
+
+        // A failure is certain, whatever else was not measured.
+        if parts.iter().all(|part| part.verdict != Verdict::Fail) {
+            for (node, reason) in &measurements.unmeasured {
+                parts.push(Conclusion::inconclusive(format!("{node} {reason}")));
+            }
+        }
+
+        if !parts.is_empty() {
+            Conclusion::combine(parts, ", ")
+        } else if measurements.values.is_empty() {
+            Conclusion::inconclusive("nothing was measured")
+        } else {
+            Conclusion::inconclusive("nothing was measured before the step")
+        }
+    }
+}
+
+impl<T: Comparable> Amount<T> {
+    fn absolute_bounds(&self) -> Compare<T> {
+        Compare {
+            equals: self.equals.and_then(Limit::absolute),
+            min: self.min.and_then(Limit::absolute),
+            max: self.max.and_then(Limit::absolute),
+        }
+    }
+
+    fn relative_bounds(&self) -> Compare<Percent> {
+        Compare {
+            equals: self.equals.and_then(Limit::relative),
+            min: self.min.and_then(Limit::relative),
+            max: self.max.and_then(Limit::relative),
+        }
+    }
+
+    /// Judges the value of one node, or the sum. `None` if the bounds are percentages and there is no earlier value.
+    fn judge_value(&self, node: &str, value: u64, measurements: &Measurements) -> Option<Conclusion>
+    where
+        T: Unit,
+    {
+        let amount = T::from_measurement(value);
+        let may_be_higher = measurements.is_incomplete(node);
+
+        if !self.is_relative() {
+            let holds = is_within(self.absolute_bounds(), amount, may_be_higher);
+            return Some(Conclusion::pass_if(holds, format!("{node} {amount}")));
+        }
+
+        let earlier_value = measurements.earlier_value(node)?;
+        let earlier_amount = T::from_measurement(earlier_value);
+        let percent = percentage(value, earlier_value);
+
+        let holds = is_within(self.relative_bounds(), percent, may_be_higher);
+        Some(Conclusion::pass_if(
+            holds,
+            format!("{node} {percent}, {earlier_amount} before and {amount} then"),
+        ))
+    }
+}
+
+/// Of a value that may be higher than measured, only the upper bound can be judged.
+fn is_within<T: Comparable>(bounds: Compare<T>, value: T, may_be_higher: bool) -> bool {
+    if may_be_higher {
+        bounds.equals.or(bounds.max).is_none_or(|max| value <= max)
+    } else {
+        bounds.holds(value)
+    }
+}
+
+fn percentage(value: u64, base: u64) -> Percent {
+    let percent = u128::from(value) * 100 / u128::from(base);
+    Percent(u64::try_from(percent).unwrap_or(u64::MAX))
+}
+
+/// What was measured on the nodes that count. With `of: sum`, the values have one entry for all nodes.
+struct Measurements {
+    scope: NodeScope,
+    values: ValuesByNode,
+    /// The last values before the covered time.
+    earlier_values: ValuesByNode,
+    unmeasured: BTreeMap<String, Unmeasured>,
+}
+
+impl Measurements {
+    fn collect(coverage: &Coverage<'_>, scope: NodeScope) -> Self {
+        let Coverage {
+            state,
+            component,
+            measure,
+            range,
+            ..
+        } = *coverage;
+        let mut values = state
+            .measures
+            .of(component.as_str(), measure, range.start, range.end);
+        let mut earlier_values = state
+            .measures
+            .before(component.as_str(), measure, range.start);
+        let mut unmeasured = coverage.unmeasured_nodes();
+
+        match scope {
+            NodeScope::Each => {}
+            NodeScope::Sum => {
+                values = sum_up(&values);
+                earlier_values = sum_up(&earlier_values);
+            }
+            NodeScope::Leader => {
+                let leader = state.leader_at(range.end);
+                values.retain(|node, _| leader.as_ref() == Some(node));
+                unmeasured.retain(|node, _| leader.as_ref() == Some(node));
+            }
+        }
+        Self {
+            scope,
+            values,
+            earlier_values,
+            unmeasured,
+        }
+    }
+
+    /// Whether the value of this entry may be higher than measured.
+    fn is_incomplete(&self, node: &str) -> bool {
+        match self.scope {
+            NodeScope::Sum => !self.unmeasured.is_empty(),
+            NodeScope::Each | NodeScope::Leader => self.unmeasured.contains_key(node),
+        }
+    }
+
+    /// The value that a percentage refers to. `None` if the component has started during the task, or was not measured before it.
+    fn earlier_value(&self, node: &str) -> Option<u64> {
+        let lacks_earlier_value = self
+            .unmeasured
+            .values()
+            .any(|reason| *reason == Unmeasured::NoEarlierValue);
+        if self.scope == NodeScope::Sum && lacks_earlier_value {
+            return None;
+        }
+        self.earlier_values
+            .get(node)
+            .copied()
+            .filter(|value| *value > 0)
+    }
+}
+
+/// One entry with the sum; none if there are no values.
+fn sum_up(values: &ValuesByNode) -> ValuesByNode {
+    if values.is_empty() {
+        return ValuesByNode::new();
+    }
+    ValuesByNode::from([("all nodes".to_owned(), values.values().sum())])
+}

@@ -1,0 +1,92 @@
+//! Describes what became of the clients' writes, to explain a gap.
+
+use std::collections::BTreeMap;
+
+use crate::state::History;
+use crate::sys::time_range::TimeRange;
+
+/// The failures of at most this many clients are described.
+const MAX_LISTED_CLIENTS: usize = 6;
+
+/// The calls of one client that were not acknowledged.
+#[derive(Default)]
+struct ClientFailures<'a> {
+    failed: usize,
+    unknown_result: usize,
+    count_by_cause: BTreeMap<&'a str, usize>,
+}
+
+/// `412 writes acknowledged, writer cp-1: 3 failed (connection refused)`.
+pub(super) fn describe_clients(history: &History, range: TimeRange) -> String {
+    let acknowledged = history
+        .probes
+        .iter()
+        .filter(|write| write.acknowledged && range.contains(write.ended))
+        .count();
+    let failures_by_client = count_failures(history, range);
+
+    let mut parts = vec![format!("{acknowledged} writes acknowledged")];
+    for (client, failures) in failures_by_client.iter().take(MAX_LISTED_CLIENTS) {
+        parts.push(format!(
+            "{client}: {} ({})",
+            failures.describe_counts(),
+            failures.describe_cause()
+        ));
+    }
+
+    let unlisted = failures_by_client.len().saturating_sub(MAX_LISTED_CLIENTS);
+    if unlisted > 0 {
+        parts.push(format!("and {unlisted} others"));
+    }
+    parts.join(", ")
+}
+
+fn count_failures(history: &History, range: TimeRange) -> BTreeMap<&str, ClientFailures<'_>> {
+    let mut failures_by_client: BTreeMap<&str, ClientFailures<'_>> = BTreeMap::new();
+
+    for call in history
+        .troubles
+        .iter()
+        .filter(|call| range.contains(call.ended))
+    {
+        let failures = failures_by_client.entry(&call.client).or_default();
+        if call.unknown {
+            failures.unknown_result += 1;
+        } else {
+            failures.failed += 1;
+        }
+        *failures
+            .count_by_cause
+            .entry(root_cause(&call.why))
+            .or_default() += 1;
+    }
+    failures_by_client
+}
+
+/// The last of a chain of errors, which events only hold as text. It shortens the description, and no verdict depends on it.
+fn root_cause(error_chain: &str) -> &str {
+    error_chain
+        .rsplit_once(": ")
+        .map_or(error_chain, |(_, cause)| cause)
+}
+
+impl ClientFailures<'_> {
+    fn describe_counts(&self) -> String {
+        match (self.failed, self.unknown_result) {
+            (failed, 0) => format!("{failed} failed"),
+            (0, unknown) => format!("{unknown} of unknown end"),
+            (failed, unknown) => format!("{failed} failed, {unknown} of unknown end"),
+        }
+    }
+
+    fn describe_cause(&self) -> String {
+        let most_frequent = self.count_by_cause.iter().max_by_key(|(_, count)| **count);
+        let cause = most_frequent.map_or("", |(cause, _)| cause);
+
+        if self.count_by_cause.len() > 1 {
+            format!("mostly: {cause}")
+        } else {
+            cause.to_owned()
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! Finds the times between acknowledged writes.
+//!
+//! Acknowledgements have exact times, so the time between two is the maximum for which writes can have failed. The minimum starts with
+//! the first write after an acknowledgement, because nothing was tried before, and excludes times without new writes, when the machine
+//! itself was blocked.
+
+use std::time::Duration;
+
+use thiserror::Error;
+
+use crate::state::Probe;
+use crate::sys::clock::Stamp;
+use crate::sys::time_range::{DurationRange, TimeRange};
+
+/// The longest normal pause between two writes is this, plus [`PAUSE_FACTOR`] times the mean pause. Nothing was tried during longer ones.
+const BASE_PAUSE: Duration = Duration::from_millis(500);
+const PAUSE_FACTOR: u32 = 5;
+
+/// A time without an acknowledged write.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Gap {
+    pub(super) range: TimeRange,
+    /// For how long a client certainly tried to write.
+    pub(super) min_duration: Duration,
+    /// The events of the acknowledgements at its ends.
+    pub(super) evidence: Vec<u64>,
+}
+
+/// A gap, cut at the ends of outages.
+#[derive(Default)]
+pub(super) struct GapParts {
+    pub(super) outside_outages: Vec<Gap>,
+    pub(super) during_outages: Vec<Gap>,
+}
+
+impl Gap {
+    pub(super) fn max_duration(&self) -> Duration {
+        self.range.duration()
+    }
+
+    pub(super) fn duration(&self) -> DurationRange {
+        DurationRange::new(self.min_duration, self.max_duration())
+    }
+
+    /// `outages` must be in order.
+    pub(super) fn split_at_outages(&self, outages: &[TimeRange]) -> GapParts {
+        let mut parts = GapParts::default();
+        let mut rest = self.range;
+
+        for outage in outages {
+            let overlap = TimeRange::new(outage.start.max(rest.start), outage.end.min(rest.end));
+            if overlap.start >= overlap.end {
+                continue;
+            }
+
+            if rest.start < overlap.start {
+                let before_outage = TimeRange::new(rest.start, overlap.start);
+                parts.outside_outages.push(self.narrow_to(before_outage));
+            }
+            parts.during_outages.push(self.narrow_to(overlap));
+            rest.start = overlap.end;
+        }
+
+        if rest.start < rest.end {
+            parts.outside_outages.push(self.narrow_to(rest));
+        }
+        parts
+    }
+
+    /// A part of the gap. The clients may have tried to write during all of the time that is cut off.
+    fn narrow_to(&self, range: TimeRange) -> Self {
+        let cut_off = self.max_duration().saturating_sub(range.duration());
+        Self {
+            range,
+            min_duration: self.min_duration.saturating_sub(cut_off),
+            evidence: self.evidence.clone(),
+        }
+    }
+}
+
+/// Why there is no gap to judge.
+#[derive(Clone, Copy, Debug, Error)]
+pub(super) enum NoWrites {
+    #[error("there were no writes")]
+    AtAll,
+    #[error("there were no writes in this time")]
+    InRange,
+}
+
+/// The start or the end of a gap.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Boundary {
+    time: Stamp,
+    /// The event of the acknowledgement; `None` at the ends of the covered time.
+    seq: Option<u64>,
+}
+
+/// The times between acknowledgements within `range`. The last one ends with the range.
+pub(super) fn find_gaps<'a>(
+    writes: impl Iterator<Item = &'a Probe> + Clone,
+    range: TimeRange,
+) -> Result<Vec<Gap>, NoWrites> {
+    let attempts = Attempts::new(writes.clone(), range);
+    let Some(first_attempt) = attempts.starts.first() else {
+        return Err(NoWrites::AtAll);
+    };
+
+    let mut gap_ends: Vec<Boundary> = writes
+        .filter(|write| write.acknowledged && write.ended <= range.end)
+        .map(|write| Boundary {
+            time: write.ended,
+            seq: Some(write.seq),
+        })
+        .collect();
+    gap_ends.sort_unstable();
+    gap_ends.push(Boundary {
+        time: range.end,
+        seq: None,
+    });
+
+    // The load may start within the range.
+    let mut start = Boundary {
+        time: range.start.max(*first_attempt),
+        seq: None,
+    };
+    let mut gaps = Vec::new();
+    for end in gap_ends {
+        if end.time > start.time {
+            let gap_range = TimeRange::new(start.time, end.time);
+            gaps.push(Gap {
+                range: gap_range,
+                min_duration: attempts.time_spent_trying(gap_range),
+                evidence: start.seq.into_iter().chain(end.seq).collect(),
+            });
+            start.time = end.time;
+        }
+        start.seq = end.seq;
+    }
+
+    if gaps.is_empty() {
+        return Err(NoWrites::InRange);
+    }
+    Ok(gaps)
+}
+
+/// When the clients tried to write.
+struct Attempts {
+    /// In order, up to the end of the covered time.
+    starts: Vec<Stamp>,
+    max_normal_pause: Duration,
+}
+
+impl Attempts {
+    fn new<'a>(writes: impl Iterator<Item = &'a Probe>, range: TimeRange) -> Self {
+        let mut starts: Vec<Stamp> = writes
+            .map(|write| write.began)
+            .filter(|began| *began <= range.end)
+            .collect();
+        starts.sort_unstable();
+
+        let max_normal_pause = BASE_PAUSE + mean_pause(&starts, range) * PAUSE_FACTOR;
+        Self {
+            starts,
+            max_normal_pause,
+        }
+    }
+
+    /// For how much of a gap a client certainly tried to write.
+    fn time_spent_trying(&self, gap: TimeRange) -> Duration {
+        let starts = times_within(&self.starts, gap);
+        let (Some(first), Some(last)) = (starts.first(), starts.last()) else {
+            return Duration::ZERO;
+        };
+
+        let pauses = starts.windows(2).map(|pair| pair[1].since(pair[0]));
+        let blocked: Duration = pauses.filter(|pause| *pause > self.max_normal_pause).sum();
+        let blocked_at_end = gap.end.since(*last).saturating_sub(self.max_normal_pause);
+
+        gap.end
+            .since(*first)
+            .saturating_sub(blocked)
+            .saturating_sub(blocked_at_end)
+    }
+}
+
+/// The mean time between the sorted `starts` within the range; zero if there are fewer than two.
+fn mean_pause(starts: &[Stamp], range: TimeRange) -> Duration {
+    let starts = times_within(starts, range);
+    let [first, .., last] = starts else {
+        return Duration::ZERO;
+    };
+
+    let pauses = u32::try_from(starts.len()).unwrap_or(u32::MAX) - 1;
+    last.since(*first) / pauses
+}
+
+fn times_within(sorted_times: &[Stamp], range: TimeRange) -> &[Stamp] {
+    let first_index = sorted_times.partition_point(|time| *time < range.start);
+    let since_start = &sorted_times[first_index..];
+
+    let count = since_start.partition_point(|time| *time <= range.end);
+    &since_start[..count]
+}
