@@ -4,20 +4,21 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use super::comparison::Comparison;
-use super::{EXTERNAL_ETCD, End, Examples, Rule, Shown, View};
+use super::{EXTERNAL_ETCD, Examples, Rule, RuleContext, RuleResult, Violation};
 use crate::event::inspection::Probes;
 use crate::event::{Entry, Event, Inspection, NotCollected, Work};
+use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
 /// A verdict names at most this many flaws.
 const MAX_FLAWS: usize = 6;
 /// After an outage, API servers and etcd may not answer for this long.
-const RECOVERY: Duration = Duration::from_secs(30);
+const RECOVERY_TIME: Duration = Duration::from_secs(30);
 
 /// One thing that is checked on each control plane that has joined.
 pub(super) trait JoinCheck: Send {
     /// What is wrong with the node; nothing if all is well.
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged>;
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged>;
 }
 
 /// Why a check has found neither flaws nor their absence.
@@ -31,9 +32,15 @@ pub(super) enum Unjudged {
     NotApplicable(&'static str),
 }
 
+impl From<NotCollected> for Unjudged {
+    fn from(reason: NotCollected) -> Self {
+        Self::NotCollected(reason)
+    }
+}
+
 impl From<&NotCollected> for Unjudged {
-    fn from(why: &NotCollected) -> Self {
-        Self::NotCollected(why.clone())
+    fn from(reason: &NotCollected) -> Self {
+        Self::NotCollected(reason.clone())
     }
 }
 
@@ -42,39 +49,37 @@ pub(super) struct InspectedJoin<'a> {
     pub(super) node: &'a str,
     pub(super) inspection: &'a Inspection,
     /// When the inspection ended.
-    pub(super) at: Stamp,
-    pub(super) view: &'a View<'a>,
+    pub(super) inspected_at: Stamp,
+    pub(super) context: &'a RuleContext<'a>,
 }
 
 impl InspectedJoin<'_> {
     /// The node next to the first control plane, as that was when `init` ended.
     pub(super) fn comparison(&self) -> Result<Comparison<'_>, Unjudged> {
-        let first = self
-            .view
-            .first_control_plane
-            .as_deref()
-            .ok_or(Unjudged::NotApplicable(
+        match self.context.state.first_control_plane.as_deref() {
+            Some(Ok(first)) => Ok(Comparison {
+                first,
+                joined: self.inspection,
+            }),
+            Some(Err(reason)) => {
+                Err(NotCollected(format!("the first control plane: {reason}")).into())
+            }
+            None => Err(Unjudged::NotApplicable(
                 "the first control plane was not inspected",
-            ))?;
-        let first = first.as_ref().map_err(|why| {
-            Unjudged::NotCollected(NotCollected(format!("the first control plane: {why}")))
-        })?;
-        Ok(Comparison {
-            first,
-            joined: self.inspection,
-        })
+            )),
+        }
     }
 
     pub(super) fn probes(&self) -> Result<&Probes, Unjudged> {
-        self.inspection
-            .probes
-            .as_ref()
-            .ok_or_else(|| Unjudged::NotCollected(NotCollected::because("nothing was tried on it")))
+        match &self.inspection.probes {
+            Some(probes) => Ok(probes),
+            None => Err(NotCollected::because("nothing was tried on it").into()),
+        }
     }
 
-    /// Ends a check that is about the node's own etcd, if it has none.
+    /// Ends a check that is about the node's etcd, if it has none.
     pub(super) fn require_member(&self) -> Result<(), Unjudged> {
-        if self.view.setup.has_external_etcd {
+        if self.context.setup.has_external_etcd {
             Err(Unjudged::NotApplicable(EXTERNAL_ETCD))
         } else {
             Ok(())
@@ -84,26 +89,25 @@ impl InspectedJoin<'_> {
 
 /// The invariant that a check finds no flaw on any control plane that joins.
 pub(super) struct AfterJoin<Check> {
-    /// The nodes without flaws.
-    flawless: Examples,
-    inconclusive: Option<String>,
-    not_applicable: Option<String>,
+    flawless_nodes: Examples,
+    inconclusive_reason: Option<String>,
+    not_applicable_reason: Option<String>,
     check: PhantomData<Check>,
 }
 
 impl<Check> Default for AfterJoin<Check> {
     fn default() -> Self {
         Self {
-            flawless: Examples::default(),
-            inconclusive: None,
-            not_applicable: None,
+            flawless_nodes: Examples::default(),
+            inconclusive_reason: None,
+            not_applicable_reason: None,
             check: PhantomData,
         }
     }
 }
 
 impl<Check: JoinCheck> Rule for AfterJoin<Check> {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
         let Event::Inspected {
             node,
             after: Work::Join,
@@ -111,80 +115,80 @@ impl<Check: JoinCheck> Rule for AfterJoin<Check> {
             inspection,
         } = &entry.event
         else {
-            return None;
+            return Ok(());
         };
+
         let result = match inspection {
-            Ok(inspection) => Check::flaws(&InspectedJoin {
+            Ok(inspection) => Check::find_flaws(&InspectedJoin {
                 node,
                 inspection,
-                at: entry.at,
-                view,
+                inspected_at: entry.at,
+                context,
             }),
-            Err(why) => Err(why.into()),
+            Err(reason) => Err(reason.into()),
         };
 
-        let flaws = match result {
-            Ok(flaws) => flaws,
-            Err(unjudged) => self.explain(unjudged, node, *began, view)?,
-        };
-        if flaws.is_empty() {
-            self.flawless.push(node.clone(), [entry.seq]);
-            return None;
-        }
-        Some(Shown::new(format!("{node}: {}", list(&flaws)), [entry.seq]).on(node))
-    }
-
-    fn end(&self, view: &View) -> End {
-        match (&self.inconclusive, &self.not_applicable) {
-            (Some(why), _) => End::Inconclusive(why.clone()),
-            _ if !self.flawless.is_empty() => End::Held(self.flawless.shown("true of ", ", ")),
-            (None, Some(why)) => End::NotApplicable(why.clone()),
-            (None, None) if view.joins > 0 && view.has_kubeadm => {
-                End::NotApplicable("no control plane was inspected after a join".into())
+        match result {
+            Ok(flaws) if flaws.is_empty() => self.flawless_nodes.push(node.clone(), [entry.seq]),
+            Ok(flaws) => return Err(flawed_node(node, &flaws, entry.seq)),
+            Err(Unjudged::NotApplicable(reason)) => {
+                self.not_applicable_reason = Some(reason.to_owned());
             }
-            (None, None) => view.without_joins(),
-        }
-    }
-}
-
-impl<Check> AfterJoin<Check> {
-    /// Records why a node was not judged. Returns its flaws if the node itself is to blame. `began`: when the inspection began.
-    fn explain(
-        &mut self,
-        unjudged: Unjudged,
-        node: &str,
-        began: Stamp,
-        view: &View,
-    ) -> Option<Vec<String>> {
-        let recovery = u64::try_from(view.extended(RECOVERY).as_nanos()).unwrap_or(u64::MAX);
-        let was_interrupted = view.was_interrupted_since(Stamp {
-            mono: began.mono.saturating_sub(recovery),
-            ..began
-        });
-        match unjudged {
-            Unjudged::NotApplicable(why) => self.not_applicable = Some(why.to_owned()),
-            _ if was_interrupted => {
-                self.not_applicable = Some(format!(
+            Err(_) if was_recently_interrupted(context.state, *began) => {
+                self.not_applicable_reason = Some(format!(
                     "{node} joined while the workflow disturbed the cluster"
-                ))
+                ));
             }
-            Unjudged::NotCollected(why) => self.inconclusive = Some(format!("{node}: {why}")),
-            Unjudged::NoAnswer(flaws) => match view.measures.missed(began, view.now) {
-                Some(noise) => {
-                    self.inconclusive =
-                        Some(format!("{node}: {}; but {}", list(&flaws), noise.words))
-                }
-                None => return Some(flaws),
-            },
+            Err(Unjudged::NotCollected(reason)) => {
+                self.inconclusive_reason = Some(format!("{node}: {reason}"));
+            }
+            Err(Unjudged::NoAnswer(flaws)) => {
+                let Some(noise) = context.state.measures.missed(*began, context.state.now) else {
+                    return Err(flawed_node(node, &flaws, entry.seq));
+                };
+                self.inconclusive_reason = Some(format!(
+                    "{node}: {}; but {}",
+                    list_flaws(&flaws),
+                    noise.words
+                ));
+            }
         }
-        None
+        Ok(())
+    }
+
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if let Some(reason) = &self.inconclusive_reason {
+            RuleResult::Inconclusive(reason.clone())
+        } else if !self.flawless_nodes.is_empty() {
+            self.flawless_nodes.to_result("true of ", ", ")
+        } else if let Some(reason) = &self.not_applicable_reason {
+            RuleResult::NotApplicable(reason.clone())
+        } else if context.state.joins > 0 && context.state.has_kubeadm {
+            RuleResult::NotApplicable("no control plane was inspected after a join".into())
+        } else {
+            context.result_without_joins()
+        }
     }
 }
 
-fn list(flaws: &[String]) -> String {
-    let named = flaws[..flaws.len().min(MAX_FLAWS)].join("; ");
-    match flaws.len().saturating_sub(MAX_FLAWS) {
-        0 => named,
-        more => format!("{named}; and {more} more"),
+/// Whether the cluster may still have been recovering from a fault or an outage when an inspection began.
+fn was_recently_interrupted(state: &ClusterState, inspection_began: Stamp) -> bool {
+    let recovery_ns = u64::try_from(state.extended(RECOVERY_TIME).as_nanos()).unwrap_or(u64::MAX);
+    let recovery_began = Stamp {
+        mono: inspection_began.mono.saturating_sub(recovery_ns),
+        ..inspection_began
+    };
+    state.was_interrupted_since(recovery_began)
+}
+
+fn flawed_node(node: &str, flaws: &[String], seq: u64) -> Violation {
+    Violation::new(format!("{node}: {}", list_flaws(flaws)), [seq]).on_node(node)
+}
+
+fn list_flaws(flaws: &[String]) -> String {
+    let (listed, omitted) = flaws.split_at(flaws.len().min(MAX_FLAWS));
+    match omitted.len() {
+        0 => listed.join("; "),
+        count => format!("{}; and {count} more", listed.join("; ")),
     }
 }

@@ -1,14 +1,16 @@
 //! All invariants of a case: each event is applied once, and each invariant gets one verdict.
 
-use super::{CaseSetup, End, Invariant, Invariants, Rule, Shown, View};
+use super::{CaseSetup, Invariant, Invariants, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, Judgement, Verdict};
 use crate::state::ClusterState;
 
-/// Maximum number of events in a verdict: the first ones and the last.
-const MOST_EVIDENCE: usize = 8;
+/// A verdict names at most this many events: the first ones and the last.
+const MAX_EVIDENCE: usize = 8;
 
-/// The invariants that are judged and have not been violated yet.
+/// Checks the invariants of a case.
+// RENAME: InvariantChecker
 pub struct Invariance {
+    /// Those that are enabled and have not been violated yet.
     rules: Vec<(Invariant, Box<dyn Rule>)>,
     setup: CaseSetup,
 }
@@ -16,7 +18,6 @@ pub struct Invariance {
 /// The verdict on an invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvariantVerdict {
-    /// The invariant.
     pub invariant: Invariant,
     /// The node that a violation is about, if it is about one.
     pub node: Option<String>,
@@ -25,83 +26,109 @@ pub struct InvariantVerdict {
 }
 
 impl Invariance {
-    /// For a new case.
-    pub fn new(which: &Invariants, setup: CaseSetup) -> Self {
-        Self {
-            rules: which.on().map(|one| (one, one.rule())).collect(),
-            setup,
-        }
+    pub fn new(settings: &Invariants, setup: CaseSetup) -> Self {
+        let rules = settings
+            .on()
+            .map(|invariant| (invariant, invariant.new_rule()))
+            .collect();
+        Self { rules, setup }
     }
 
     /// Applies an event that the state already includes; returns the invariants that it violates.
-    pub fn apply(&mut self, entry: &Entry, cluster: &ClusterState) -> Vec<InvariantVerdict> {
-        let view = &View {
-            cluster,
+    pub fn apply(&mut self, entry: &Entry, state: &ClusterState) -> Vec<InvariantVerdict> {
+        let context = RuleContext {
+            state,
             setup: self.setup,
         };
-        let mut broken = Vec::new();
+
+        let mut violated = Vec::new();
         self.rules
-            .retain_mut(|(one, rule)| match rule.apply(entry, view) {
-                Some(shown) => {
-                    broken.push(InvariantVerdict::new(*one, Verdict::Fail, shown));
+            .retain_mut(|(invariant, rule)| match rule.apply(entry, &context) {
+                Ok(()) => true,
+                Err(violation) => {
+                    violated.push(InvariantVerdict::from_violation(*invariant, violation));
                     false
                 }
-                None => true,
             });
-        broken
+        violated
     }
 
     /// The results of all invariants that no event violated.
-    pub fn end(self, cluster: &ClusterState) -> Vec<InvariantVerdict> {
-        let view = &View {
-            cluster,
+    // RENAME: finish
+    pub fn end(self, state: &ClusterState) -> Vec<InvariantVerdict> {
+        let context = RuleContext {
+            state,
             setup: self.setup,
         };
-        self.rules
-            .iter()
-            .map(|(invariant, rule)| InvariantVerdict::at_end(*invariant, rule.end(view), view))
-            .collect()
+
+        let mut verdicts = Vec::new();
+        for (invariant, rule) in self.rules {
+            let mut result = rule.finish(&context);
+            if invariant.about().needs_all_samples {
+                result = require_all_samples(result, &context);
+            }
+            verdicts.push(InvariantVerdict::from_result(invariant, result));
+        }
+        verdicts
     }
 }
 
+/// Makes a result that held inconclusive if a member was not sampled until the end.
+fn require_all_samples(result: RuleResult, context: &RuleContext) -> RuleResult {
+    if matches!(result, RuleResult::Held { .. })
+        && !context.setup.has_external_etcd
+        && let Some((node, reason)) = context.state.unwatched_member()
+    {
+        return RuleResult::Inconclusive(format!("{node} was not watched until the end: {reason}"));
+    }
+    result
+}
+
 impl InvariantVerdict {
-    fn new(invariant: Invariant, verdict: Verdict, shown: Shown) -> Self {
-        let Shown {
-            saw,
-            mut evidence,
-            node,
-        } = shown;
-        if evidence.len() > MOST_EVIDENCE {
-            evidence.drain(MOST_EVIDENCE - 1..evidence.len() - 1);
+    fn new(invariant: Invariant, verdict: Verdict, actual: String, mut evidence: Vec<u64>) -> Self {
+        if evidence.len() > MAX_EVIDENCE {
+            let last_index = evidence.len() - 1;
+            evidence.drain(MAX_EVIDENCE - 1..last_index);
         }
+
         let judgement = Judgement {
             name: invariant.title().into(),
             verdict,
             wanted: invariant.about().wanted.into(),
-            saw,
+            saw: actual,
             evidence,
         };
         Self {
             invariant,
-            node,
+            node: None,
             judgement,
         }
     }
 
-    fn at_end(invariant: Invariant, end: End, view: &View) -> Self {
-        let unwatched = view
-            .unwatched_member()
-            .filter(|_| invariant.about().needs_all_samples && !view.setup.has_external_etcd);
-        let (verdict, shown) = match (end, unwatched) {
-            (End::Held(_), Some((node, why))) => (
-                Verdict::Inconclusive,
-                Shown::new(format!("{node} was not watched until the end: {why}"), []),
-            ),
-            (End::Held(shown), None) => (Verdict::Pass, shown),
-            (End::Broken(shown), _) => (Verdict::Fail, shown),
-            (End::NotApplicable(why), _) => (Verdict::NotApplicable, Shown::new(why, [])),
-            (End::Inconclusive(why), _) => (Verdict::Inconclusive, Shown::new(why, [])),
-        };
-        Self::new(invariant, verdict, shown)
+    fn from_violation(invariant: Invariant, violation: Violation) -> Self {
+        Self {
+            node: violation.node,
+            ..Self::new(
+                invariant,
+                Verdict::Fail,
+                violation.actual,
+                violation.evidence,
+            )
+        }
+    }
+
+    fn from_result(invariant: Invariant, result: RuleResult) -> Self {
+        match result {
+            RuleResult::Held { actual, evidence } => {
+                Self::new(invariant, Verdict::Pass, actual, evidence)
+            }
+            RuleResult::Violated(violation) => Self::from_violation(invariant, violation),
+            RuleResult::Inconclusive(reason) => {
+                Self::new(invariant, Verdict::Inconclusive, reason, Vec::new())
+            }
+            RuleResult::NotApplicable(reason) => {
+                Self::new(invariant, Verdict::NotApplicable, reason, Vec::new())
+            }
+        }
     }
 }

@@ -3,189 +3,231 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{About, End, ONE_VOTER, Rule, Shown, View};
+use super::{About, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, Event, Notice};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I10 data-equal",
     wanted: "at the same revision, all voters have the same data",
     evidence: "each voter's `HashKV` at the end of each task, and every 10 s while there is no learner; compared where revision and compacted revision are equal",
     tolerance: "it differs twice in a row: a running compaction shows in one round only",
     inconclusive: "the voters were asked in a quiet cluster, and no two answered for the same revision; or their last hashes differed",
     origin: "etcd-io/etcd#13766, #14139",
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
-/// Number of revisions to keep.
-const REVISIONS: usize = 16;
+/// The hashes of this many revisions are remembered.
+const MAX_REVISIONS: usize = 16;
 /// After a fault or an outage of a member, voters may not answer for this long.
-const SETTLE: Duration = Duration::from_secs(10);
+const SETTLE_TIME: Duration = Duration::from_secs(10);
 
-/// A node, its hash, and the event that shows it.
-type Answer = (String, u32, u64);
+/// Only hashes of the same version of the data can be compared.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct DataVersion {
+    revision: u64,
+    compacted: u64,
+}
 
-/// What the nodes reported for each revision and compacted revision.
+struct HashReport {
+    node: String,
+    hash: u32,
+    seq: u64,
+}
+
 #[derive(Default)]
 pub(super) struct DataEqual {
-    said: BTreeMap<(u64, u64), Vec<Answer>>,
-    /// Pairs whose hashes differed last time. One difference may be caused by a running compaction.
-    doubt: BTreeSet<(String, String)>,
-    equal: u64,
-    revision: u64,
-    last: Vec<u64>,
-    /// Why a voter gave no hash although nothing disturbed etcd.
-    unanswered: Option<String>,
+    reports: BTreeMap<DataVersion, Vec<HashReport>>,
+    /// The pairs of nodes whose hashes differed last time. One difference may be caused by a running compaction.
+    differing_pairs: BTreeSet<[String; 2]>,
+    equal_count: u64,
+    last_equal_revision: u64,
+    last_equal_evidence: Vec<u64>,
+    /// The first error of a voter that gave no hash, although nothing disturbed etcd.
+    unexplained_error: Option<String>,
 }
 
 impl Rule for DataEqual {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
         if entry.event.begins_cluster() {
-            self.said.clear();
+            self.reports.clear();
         }
-        if let Event::Noticed {
-            node,
-            notice: Notice::NoDataHash { why },
-            ..
-        } = &entry.event
-            && view.is_quiet(view.extended(SETTLE))
-            && !view.join_failed(node)
-        {
-            self.unanswered.get_or_insert_with(|| why.clone());
-        }
-        let Event::Noticed {
-            node,
-            notice:
-                Notice::DataHash {
-                    revision,
-                    compacted,
-                    hash,
-                    ..
-                },
-            ..
-        } = &entry.event
-        else {
-            return None;
+        let Event::Noticed { node, notice, .. } = &entry.event else {
+            return Ok(());
         };
-        let said = self.said.entry((*revision, *compacted)).or_default();
-        // without writes, the next round is for the same revision
-        if said.iter().any(|(other, ..)| other == node) {
-            said.clear();
-        }
-        for (other, theirs, seq) in said.iter().filter(|(other, ..)| other != node) {
-            let pair = if other < node {
-                (other.clone(), node.clone())
-            } else {
-                (node.clone(), other.clone())
-            };
-            if theirs == hash {
-                self.doubt.remove(&pair);
-                self.equal += 1;
-                (self.revision, self.last) = (*revision, vec![*seq, entry.seq]);
-            } else if !self.doubt.insert(pair) {
-                let saw = format!(
-                    "at revision {revision}, for the second time, {other} has hash {theirs:08x} and {node} {hash:08x}"
-                );
-                return Some(Shown::new(saw, [*seq, entry.seq]));
+
+        match notice {
+            &Notice::DataHash {
+                revision,
+                compacted,
+                hash,
+                ..
+            } => {
+                let report = HashReport {
+                    node: node.clone(),
+                    hash,
+                    seq: entry.seq,
+                };
+                self.compare_hash(
+                    DataVersion {
+                        revision,
+                        compacted,
+                    },
+                    report,
+                )?;
             }
+            Notice::NoDataHash { why: error } if should_answer(node, context) => {
+                self.unexplained_error.get_or_insert_with(|| error.clone());
+            }
+            _ => {}
         }
-        said.push((node.clone(), *hash, entry.seq));
-        while self.said.len() > REVISIONS {
-            self.said.pop_first();
-        }
-        None
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        match (self.equal, self.doubt.iter().next()) {
-            (_, Some((a, b))) => End::Inconclusive(format!(
-                "{a} and {b} differed in the last round and were not checked again"
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if let Some([first, second]) = self.differing_pairs.first() {
+            return RuleResult::Inconclusive(format!(
+                "{first} and {second} differed in the last round and were not checked again"
+            ));
+        }
+        if self.equal_count > 0 {
+            let actual = format!(
+                "equal {} times, at last at revision {}",
+                self.equal_count, self.last_equal_revision
+            );
+            return RuleResult::held(actual, self.last_equal_evidence.clone());
+        }
+
+        match &self.unexplained_error {
+            Some(error) => RuleResult::Inconclusive(format!(
+                "no two voters gave the hash of one revision: {error}"
             )),
-            (0, None) => match &self.unanswered {
-                Some(why) => End::Inconclusive(format!(
-                    "no two voters gave the hash of one revision: {why}"
-                )),
-                None if view.most_voters == 1 => End::NotApplicable(ONE_VOTER.into()),
-                None => End::NotApplicable("there were never two working voters to ask".into()),
-            },
-            (equal, None) => End::Held(Shown::new(
-                format!("equal {equal} times, at last at revision {}", self.revision),
-                self.last.clone(),
-            )),
+            None if context.state.most_voters == 1 => RuleResult::NotApplicable(ONE_VOTER.into()),
+            None => RuleResult::NotApplicable("there were never two working voters to ask".into()),
         }
     }
+}
+
+impl DataEqual {
+    /// Compares a hash with those that other nodes have reported in the same round, and remembers it.
+    fn compare_hash(&mut self, version: DataVersion, report: HashReport) -> Result<(), Violation> {
+        let round = self.reports.entry(version).or_default();
+        // Without writes, the next round is for the same revision.
+        if round.iter().any(|other| other.node == report.node) {
+            round.clear();
+        }
+
+        for other in round.iter() {
+            let mut pair = [other.node.clone(), report.node.clone()];
+            pair.sort();
+
+            if other.hash == report.hash {
+                self.differing_pairs.remove(&pair);
+                self.equal_count += 1;
+                self.last_equal_revision = version.revision;
+                self.last_equal_evidence = vec![other.seq, report.seq];
+            } else if self.differing_pairs.contains(&pair) {
+                return Err(repeated_difference(version.revision, other, &report));
+            } else {
+                self.differing_pairs.insert(pair);
+            }
+        }
+
+        round.push(report);
+        while self.reports.len() > MAX_REVISIONS {
+            self.reports.pop_first();
+        }
+        Ok(())
+    }
+}
+
+fn should_answer(node: &str, context: &RuleContext) -> bool {
+    let state = context.state;
+    state.is_quiet(state.extended(SETTLE_TIME)) && !state.join_failed(node)
+}
+
+fn repeated_difference(revision: u64, first: &HashReport, second: &HashReport) -> Violation {
+    let actual = format!(
+        "at revision {revision}, for the second time, {} has hash {:08x} and {} {:08x}",
+        first.node, first.hash, second.node, second.hash
+    );
+    Violation::new(actual, [first.seq, second.seq])
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::DataEqual;
+    const INVARIANT: Invariant = Invariant::DataEqual;
 
     #[test]
     fn two_hashes_of_one_revision_break_it_the_second_time() {
-        let equal = EventFixture::of_three()
-            .hash(1, 100, 10, 7)
-            .hash(2, 100, 10, 7)
-            .hash(3, 100, 10, 7);
+        let equal = EventFixture::three_voters()
+            .reports_hash(1, 100, 10, 7)
+            .reports_hash(2, 100, 10, 7)
+            .reports_hash(3, 100, 10, 7);
         assert_eq!(
-            equal.clone().judged(ONE),
+            equal.clone().judge(INVARIANT),
             (
                 Verdict::Pass,
                 "equal 3 times, at last at revision 100".into()
             )
         );
-        let once = equal.hash(1, 200, 10, 8).hash(2, 200, 10, 9);
+        let once = equal
+            .reports_hash(1, 200, 10, 8)
+            .reports_hash(2, 200, 10, 9);
         assert_eq!(
-            once.clone().judged(ONE).0,
+            once.clone().verdict(INVARIANT),
             Verdict::Inconclusive,
             "a compaction may have been under way"
         );
         assert_eq!(
             once.clone()
-                .hash(1, 300, 10, 5)
-                .hash(2, 300, 10, 5)
-                .judged(ONE)
-                .0,
+                .reports_hash(1, 300, 10, 5)
+                .reports_hash(2, 300, 10, 5)
+                .verdict(INVARIANT),
             Verdict::Pass
         );
-        let (verdict, saw) = once.hash(1, 300, 10, 5).hash(2, 300, 10, 6).judged(ONE);
+        let (verdict, actual) = once
+            .reports_hash(1, 300, 10, 5)
+            .reports_hash(2, 300, 10, 6)
+            .judge(INVARIANT);
         assert_eq!(verdict, Verdict::Fail);
         assert_eq!(
-            saw,
+            actual,
             "at revision 300, for the second time, cp-1 has hash 00000005 and cp-2 00000006"
         );
     }
 
     #[test]
-    fn where_nobody_writes_each_round_is_compared_in_itself() {
-        let round = |tale: EventFixture, hash| tale.hash(1, 100, 10, hash).hash(2, 100, 10, hash);
-        let settled = round(
-            EventFixture::of_three()
-                .hash(1, 100, 10, 7)
-                .hash(2, 100, 10, 8),
-            9,
-        );
+    fn without_writes_each_round_is_compared_separately() {
+        let differed = EventFixture::three_voters()
+            .reports_hash(1, 100, 10, 7)
+            .reports_hash(2, 100, 10, 8);
+
+        let settled = differed
+            .clone()
+            .reports_hash(1, 100, 10, 9)
+            .reports_hash(2, 100, 10, 9);
         assert_eq!(
-            settled.judged(ONE).0,
+            settled.verdict(INVARIANT),
             Verdict::Pass,
-            "the first answer of a round is not held against the last one of another"
+            "the first answer of a round is not compared with the last one of another"
         );
-        let twice = EventFixture::of_three()
-            .hash(1, 100, 10, 7)
-            .hash(2, 100, 10, 8)
-            .hash(1, 100, 10, 7)
-            .hash(2, 100, 10, 8);
-        assert_eq!(twice.judged(ONE).0, Verdict::Fail);
+
+        let twice = differed
+            .reports_hash(1, 100, 10, 7)
+            .reports_hash(2, 100, 10, 8);
+        assert_eq!(twice.verdict(INVARIANT), Verdict::Fail);
     }
 
     #[test]
     fn other_revisions_and_other_compactions_are_not_compared() {
-        let tale = EventFixture::of_three()
-            .hash(1, 100, 10, 7)
-            .hash(2, 101, 10, 8)
-            .hash(3, 100, 50, 9);
-        assert_eq!(tale.judged(ONE).0, Verdict::NotApplicable);
+        let events = EventFixture::three_voters()
+            .reports_hash(1, 100, 10, 7)
+            .reports_hash(2, 101, 10, 8)
+            .reports_hash(3, 100, 50, 9);
+        assert_eq!(events.verdict(INVARIANT), Verdict::NotApplicable);
     }
 }

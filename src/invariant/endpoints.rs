@@ -4,173 +4,218 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::{About, End, Rule, Shown, View};
+use super::{About, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, EtcdCall, Event, address_of};
+use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I9 endpoints",
     wanted: "kubeadm calls started voters only; it may ask a learner for its `Status`",
     evidence: "kubeadm's calls as the fault proxy saw them, and each voter's list",
     tolerance: "2 s around a promotion or a removal",
     origin: "kubernetes/kubeadm#3287",
     known_with_join: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// How late a promotion may be sampled, and how late kubeadm may learn of a removal.
-const SPREAD: Duration = Duration::from_secs(2);
-/// Kinds of calls that are counted separately.
-const METHODS: usize = 20;
+const TOLERANCE: Duration = Duration::from_secs(2);
+/// At most this many methods are counted separately, so that unknown ones do not fill the memory.
+const MAX_METHODS: usize = 20;
 /// The joining node has to ask its learner for its status.
-const OF_ANYBODY: &str = "Status";
+const METHOD_ALLOWED_ON_LEARNERS: &str = "Status";
 
-/// Current and former voters, and calls to endpoints that may still turn out to be voters.
 #[derive(Default)]
 pub(super) struct Endpoints {
-    voters: BTreeMap<Ipv4Addr, Stamp>,
-    former: BTreeMap<Ipv4Addr, Stamp>,
-    open: Vec<(String, EtcdCall, u64)>,
-    /// How often each call was made.
-    calls: BTreeMap<String, u64>,
-    last: u64,
+    voters: VoterHistory,
+    /// Calls to endpoints that may still turn out to be voters.
+    suspect_calls: Vec<SuspectCall>,
+    count_by_method: BTreeMap<String, u64>,
+    last_call_seq: u64,
+}
+
+struct SuspectCall {
+    /// Where the kubeadm runs that made it.
+    node: String,
+    call: EtcdCall,
+    seq: u64,
+}
+
+/// When the members at each address were started voters.
+#[derive(Default)]
+struct VoterHistory {
+    voter_since: BTreeMap<Ipv4Addr, Stamp>,
+    former_voter_until: BTreeMap<Ipv4Addr, Stamp>,
 }
 
 impl Rule for Endpoints {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
-        if let Event::Proxied { node, call } = &entry.event {
-            // unknown methods must not fill the memory
-            let method = if self.calls.len() < METHODS || self.calls.contains_key(&call.method) {
-                &call.method
-            } else {
-                "others"
-            };
-            *self.calls.entry(method.to_owned()).or_default() += 1;
-            self.last = entry.seq;
-            if call.method != OF_ANYBODY
-                && !self.voters.is_empty()
-                && self.stranger(call, view.extended(SPREAD))
-            {
-                self.open.push((node.clone(), call.clone(), entry.seq));
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+        let tolerance = context.state.extended(TOLERANCE);
+
+        match &entry.event {
+            Event::Proxied { node, call } => {
+                self.count_call(&call.method);
+                self.last_call_seq = entry.seq;
+
+                if self.is_suspect(call, tolerance) {
+                    self.suspect_calls.push(SuspectCall {
+                        node: node.clone(),
+                        call: call.clone(),
+                        seq: entry.seq,
+                    });
+                }
+                Ok(())
             }
+            Event::Etcd { .. } => {
+                self.voters.update(context.state);
+                self.recheck_suspect_calls(context.state.now, tolerance)
+            }
+            _ => Ok(()),
         }
-        let Event::Etcd { .. } = &entry.event else {
-            return None;
-        };
-        self.keep(view);
-        self.settle(view.now, view.extended(SPREAD))
     }
 
-    fn end(&self, view: &View) -> End {
-        let calls: Vec<String> = self
-            .calls
-            .iter()
-            .map(|(method, times)| format!("{times} {method}"))
-            .collect();
-        match (calls.is_empty(), self.open.first()) {
-            (true, _) if !view.has_kubeadm => End::NotApplicable("no kubeadm runs here".into()),
-            (true, _) => End::NotApplicable("no proxy saw kubeadm's calls".into()),
-            (_, Some((node, call, _))) => End::NotApplicable(format!(
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if self.count_by_method.is_empty() {
+            let reason = if context.state.has_kubeadm {
+                "no proxy saw kubeadm's calls"
+            } else {
+                "no kubeadm runs here"
+            };
+            return RuleResult::NotApplicable(reason.into());
+        }
+        if let Some(SuspectCall { node, call, .. }) = self.suspect_calls.first() {
+            return RuleResult::NotApplicable(format!(
                 "the run ended before it was known whether {}, called by {node}, is a voter",
                 call.endpoint
-            )),
-            (false, None) => {
-                let all: u64 = self.calls.values().sum();
-                let saw = format!(
-                    "kubeadm's calls to etcd, {all}: {}; all but Status to started voters",
-                    calls.join(", ")
-                );
-                End::Held(Shown::new(saw, [self.last]))
-            }
+            ));
         }
+
+        let total: u64 = self.count_by_method.values().sum();
+        let counts: Vec<String> = self
+            .count_by_method
+            .iter()
+            .map(|(method, count)| format!("{count} {method}"))
+            .collect();
+        let actual = format!(
+            "kubeadm's calls to etcd, {total}: {}; all but Status to started voters",
+            counts.join(", ")
+        );
+        RuleResult::held(actual, [self.last_call_seq])
     }
 }
 
 impl Endpoints {
-    fn keep(&mut self, view: &View) {
-        let Some(list) = view.latest() else { return };
-        let voters = list
+    fn count_call(&mut self, method: &str) {
+        let has_room =
+            self.count_by_method.len() < MAX_METHODS || self.count_by_method.contains_key(method);
+        let key = if has_room { method } else { "others" };
+        *self.count_by_method.entry(key.to_owned()).or_default() += 1;
+    }
+
+    fn is_suspect(&self, call: &EtcdCall, tolerance: Duration) -> bool {
+        let are_voters_known = !self.voters.voter_since.is_empty();
+        call.method != METHOD_ALLOWED_ON_LEARNERS
+            && are_voters_known
+            && !self.voters.went_to_voter(call, tolerance)
+    }
+
+    /// Forgets the calls whose endpoints have turned out to be voters. Any other is a violation once the tolerance is over.
+    fn recheck_suspect_calls(&mut self, now: Stamp, tolerance: Duration) -> Result<(), Violation> {
+        self.suspect_calls
+            .retain(|suspect| !self.voters.went_to_voter(&suspect.call, tolerance));
+
+        for SuspectCall { node, call, seq } in &self.suspect_calls {
+            if now.since(call.ended) > tolerance {
+                let actual = format!(
+                    "kubeadm of {node} sent {} to {}, which is not a started voter",
+                    call.method, call.endpoint
+                );
+                return Err(Violation::new(actual, [*seq]).on_node(node));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl VoterHistory {
+    fn update(&mut self, state: &ClusterState) {
+        let Some(list) = state.latest() else {
+            return;
+        };
+        let current: Vec<Ipv4Addr> = list
             .value
             .iter()
-            .filter(|member| !member.learner && member.started());
-        let now: Vec<Ipv4Addr> = voters
-            .flat_map(|member| member.peer_urls.iter().filter_map(|url| address_of(url)))
+            .filter(|member| !member.learner && member.started())
+            .flat_map(|member| &member.peer_urls)
+            .filter_map(|url| address_of(url))
             .collect();
-        for address in &now {
-            self.voters.entry(*address).or_insert(list.since);
+
+        for address in &current {
+            self.voter_since.entry(*address).or_insert(list.since);
         }
-        self.voters.retain(|address, _| {
-            let stays = now.contains(address);
-            if !stays {
-                self.former.insert(*address, view.now);
-            }
-            stays
-        });
+        for (address, _) in self
+            .voter_since
+            .extract_if(.., |address, _| !current.contains(address))
+        {
+            self.former_voter_until.insert(address, state.now);
+        }
     }
 
-    /// Is it neither a voter nor a recent voter?
-    fn stranger(&self, call: &EtcdCall, spread: Duration) -> bool {
+    /// Whether the endpoint was a voter at the time of the call, give or take the tolerance.
+    fn went_to_voter(&self, call: &EtcdCall, tolerance: Duration) -> bool {
         let Some(address) = address_of(&call.endpoint) else {
-            return true;
+            return false;
         };
-        let voter = self
-            .voters
-            .get(&address)
-            .is_some_and(|since| since.since(call.ended) <= spread);
-        let was = self
-            .former
-            .get(&address)
-            .is_some_and(|until| call.began.since(*until) <= spread);
-        !voter && !was
-    }
 
-    fn settle(&mut self, now: Stamp, spread: Duration) -> Option<Shown> {
-        let open = std::mem::take(&mut self.open);
-        self.open = open
-            .into_iter()
-            .filter(|(_, call, _)| self.stranger(call, spread))
-            .collect();
-        let (node, call, seq) = self
-            .open
-            .iter()
-            .find(|(_, call, _)| now.since(call.ended) > spread)?;
-        let saw = format!(
-            "kubeadm of {node} sent {} to {}, which is not a started voter",
-            call.method, call.endpoint
-        );
-        Some(Shown::new(saw, [*seq]).on(node))
+        let is_voter = self
+            .voter_since
+            .get(&address)
+            .is_some_and(|since| since.since(call.ended) <= tolerance);
+        let was_voter = self
+            .former_voter_until
+            .get(&address)
+            .is_some_and(|until| call.began.since(*until) <= tolerance);
+        is_voter || was_voter
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::Endpoints;
+    const INVARIANT: Invariant = Invariant::Endpoints;
 
-    fn tale() -> EventFixture {
+    fn third_is_learner() -> EventFixture {
         EventFixture::new(3)
-            .looks(1, &[1, 2])
-            .kubeadm(3, "join")
-            .learners_of(1, &[1, 2], &[3])
+            .lists_voters(1, &[1, 2])
+            .starts_kubeadm(3, "join")
+            .lists_started_learners(1, &[1, 2], &[3])
     }
 
     #[test]
     fn a_call_to_a_learner_breaks_it() {
-        let asked = tale().proxied(3, "MemberList", 2).proxied(3, "Status", 3);
+        let asked = third_is_learner()
+            .calls_etcd(3, "MemberList", 2)
+            .calls_etcd(3, "Status", 3);
         assert_eq!(
-            asked.clone().judged(ONE),
-            (Verdict::Pass, "kubeadm's calls to etcd, 2: 1 MemberList, 1 Status; all but Status to started voters".into())
+            asked.clone().judge(INVARIANT),
+            (
+                Verdict::Pass,
+                "kubeadm's calls to etcd, 2: 1 MemberList, 1 Status; \
+                 all but Status to started voters"
+                    .into()
+            )
         );
         let broken = asked
-            .proxied(3, "MemberList", 3)
-            .wait(2_500)
-            .learners_of(1, &[1, 2], &[3]);
-        let (verdict, saw) = broken.judged(ONE);
+            .calls_etcd(3, "MemberList", 3)
+            .wait_ms(2_500)
+            .lists_started_learners(1, &[1, 2], &[3]);
+        let (verdict, actual) = broken.judge(INVARIANT);
         assert_eq!(
-            (verdict, saw.as_str()),
+            (verdict, actual.as_str()),
             (
                 Verdict::Fail,
                 "kubeadm of cp-3 sent MemberList to 10.0.0.3:2379, which is not a started voter"
@@ -179,37 +224,39 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_seen_to_be_a_voter_just_after_does_not() {
-        let late = tale()
-            .proxied(3, "Range", 3)
-            .wait(1_500)
-            .looks(1, &[1, 2, 3])
-            .wait(3_000)
-            .looks(1, &[1, 2, 3]);
-        assert_eq!(late.judged(ONE).0, Verdict::Pass);
-        let removed = tale()
-            .looks(1, &[1])
-            .wait(500)
-            .proxied(3, "MemberRemove", 2)
-            .wait(3_000)
-            .looks(1, &[1]);
+    fn a_call_shortly_before_a_promotion_or_after_a_removal_is_allowed() {
+        let late = third_is_learner()
+            .calls_etcd(3, "Range", 3)
+            .wait_ms(1_500)
+            .lists_voters(1, &[1, 2, 3])
+            .wait_ms(3_000)
+            .lists_voters(1, &[1, 2, 3]);
+        assert_eq!(late.verdict(INVARIANT), Verdict::Pass);
+        let removed = third_is_learner()
+            .lists_voters(1, &[1])
+            .wait_ms(500)
+            .calls_etcd(3, "MemberRemove", 2)
+            .wait_ms(3_000)
+            .lists_voters(1, &[1]);
         assert_eq!(
-            removed.judged(ONE).0,
+            removed.verdict(INVARIANT),
             Verdict::Pass,
             "it had been one a moment before"
         );
         assert_eq!(
-            tale().judged(ONE).0,
+            third_is_learner().verdict(INVARIANT),
             Verdict::NotApplicable,
             "the workflow has no proxy"
         );
-        let alone = EventFixture::new(1).looks(1, &[1]).judged(ONE);
+        let alone = EventFixture::new(1).lists_voters(1, &[1]).judge(INVARIANT);
         assert_eq!(
             alone,
             (Verdict::NotApplicable, "no kubeadm runs here".into())
         );
         assert_eq!(
-            tale().proxied(3, "Range", 3).judged(ONE).0,
+            third_is_learner()
+                .calls_etcd(3, "Range", 3)
+                .verdict(INVARIANT),
             Verdict::NotApplicable,
             "it ends too early to say"
         );

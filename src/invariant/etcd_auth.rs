@@ -2,14 +2,14 @@
 
 use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "etcd-auth",
     wanted: "a joined control plane's etcd refuses a client and a peer without a certificate",
     evidence: "a request for `/version` without a certificate, with and without TLS, on each socket on which the process listens",
     inconclusive: "etcd's sockets could not be found, or did not answer",
     origin: "whoever can use etcd can read every Secret",
     needs_inspection: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 pub(super) type EtcdAuth = AfterJoin<NeedsCertificate>;
@@ -17,8 +17,9 @@ pub(super) type EtcdAuth = AfterJoin<NeedsCertificate>;
 pub(super) struct NeedsCertificate;
 
 impl JoinCheck for NeedsCertificate {
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         join.require_member()?;
+
         let mut flaws = Vec::new();
         for listener in join.probes()?.listeners.as_ref()? {
             for scheme in &listener.served_anonymously {

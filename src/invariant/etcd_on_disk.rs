@@ -3,7 +3,7 @@
 use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
 use crate::event::inspection::StoredFile;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "etcd-on-disk",
     wanted: "a joined control plane's etcd keeps its data on the node's disk",
     evidence: "the database and the log that the process has open, followed through the mounts of its container to the node",
@@ -11,7 +11,7 @@ pub(super) const ABOUT: About = About {
     inconclusive: "etcd's files could not be found",
     origin: "a member that loses its data with its container cannot start again",
     needs_inspection: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// What is below these folders is removed with its pod or container.
@@ -27,28 +27,38 @@ pub(super) type EtcdOnDisk = AfterJoin<DataOnDisk>;
 pub(super) struct DataOnDisk;
 
 impl JoinCheck for DataOnDisk {
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         join.require_member()?;
+
         let mut flaws = Vec::new();
         for file in join.inspection.etcd_storage.as_ref()? {
-            let place = match &file.on_node {
-                None => "inside its container".to_owned(),
-                Some(path)
-                    if REMOVED_WITH_POD
-                        .iter()
-                        .any(|folder| path.starts_with(folder)) =>
-                {
-                    format!("in {path}, which is removed with its pod")
-                }
-                Some(path) if is_in_memory(file) && !is_configured_for_memory(join)? => {
-                    format!("in {path}, which is in memory")
-                }
-                Some(_) => continue,
-            };
-            flaws.push(format!("etcd keeps {} {place}", file.path));
+            if let Some(place) = describe_unsafe_place(file, join)? {
+                flaws.push(format!("etcd keeps {} {place}", file.path));
+            }
         }
         Ok(flaws)
     }
+}
+
+/// Where the file is, if it does not outlast its container or a reboot there.
+fn describe_unsafe_place(
+    file: &StoredFile,
+    join: &InspectedJoin<'_>,
+) -> Result<Option<String>, Unjudged> {
+    let Some(path) = &file.on_node else {
+        return Ok(Some("inside its container".to_owned()));
+    };
+
+    if REMOVED_WITH_POD
+        .iter()
+        .any(|folder| path.starts_with(folder))
+    {
+        return Ok(Some(format!("in {path}, which is removed with its pod")));
+    }
+    if is_in_memory(file) && !is_configured_for_memory(join)? {
+        return Ok(Some(format!("in {path}, which is in memory")));
+    }
+    Ok(None)
 }
 
 fn is_in_memory(file: &StoredFile) -> bool {
@@ -57,11 +67,7 @@ fn is_in_memory(file: &StoredFile) -> bool {
 
 /// Test clusters often put `dataDir` on a tmpfs, to be faster.
 fn is_configured_for_memory(join: &InspectedJoin<'_>) -> Result<bool, Unjudged> {
-    Ok(join
-        .comparison()?
-        .first
-        .etcd_storage
-        .as_ref()?
-        .iter()
-        .all(is_in_memory))
+    let first = join.comparison()?.first;
+    let files = first.etcd_storage.as_ref()?;
+    Ok(files.iter().all(is_in_memory))
 }

@@ -1,112 +1,166 @@
 //! Builds a history of events for the tests of invariants. Node `n` is `cp-n` at 10.0.0.n, and its member has ID n.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use super::{CaseSetup, Invariance};
+use super::{CaseSetup, Invariance, Invariant, Invariants};
 use crate::event::{
     CallEnd, ClientCall, Entry, EtcdCall, EtcdSample, Event, FaultMoment, Member, MemberId,
     MemberStatus, Moment, Notice, Op, Outcome, Verdict, Work,
 };
-use crate::invariant::{Invariant, Invariants};
 use crate::state::State;
 use crate::sys::clock::Stamp;
 
 #[derive(Clone, Default)]
 pub(super) struct EventFixture {
-    entry: Vec<Entry>,
-    ms: u64,
-    own: BTreeMap<u64, MemberStatus>,
+    entries: Vec<Entry>,
+    now_ms: u64,
+    /// What the member of each node reports in its next sample.
+    statuses: BTreeMap<u64, MemberStatus>,
     patience: u32,
 }
 
-fn stamp(ms: u64) -> Stamp {
-    Stamp {
-        mono: (ms + 1_000) * 1_000_000,
-        wall: jiff::Timestamp::UNIX_EPOCH,
-    }
+fn node_name(node: u64) -> String {
+    format!("cp-{node}")
 }
 
-fn name(n: u64) -> String {
-    format!("cp-{n}")
-}
-
-fn member(n: u64, started: bool, learner: bool) -> Member {
-    let name = if started { name(n) } else { String::new() };
+fn voter(node: u64) -> Member {
     Member {
-        id: MemberId(n),
-        name,
-        peer_urls: vec![format!("https://10.0.0.{n}:2380")],
-        learner,
+        id: MemberId(node),
+        name: node_name(node),
+        peer_urls: vec![format!("https://10.0.0.{node}:2380")],
+        learner: false,
     }
+}
+
+fn started_learner(node: u64) -> Member {
+    Member {
+        learner: true,
+        ..voter(node)
+    }
+}
+
+fn new_learner(node: u64) -> Member {
+    Member {
+        name: String::new(),
+        ..started_learner(node)
+    }
+}
+
+fn voters(nodes: &[u64]) -> Vec<Member> {
+    nodes.iter().copied().map(voter).collect()
 }
 
 impl EventFixture {
     /// This many running nodes without etcd.
-    pub(super) fn new(nodes: u64) -> Self {
-        let up = |n: u64| Event::NodeUp {
-            node: name(n),
-            address: std::net::Ipv4Addr::new(10, 0, 0, u8::try_from(n).unwrap_or(0)),
-            role: None,
-        };
-        (1..=nodes).fold(Self::default(), |tale, n| tale.publish(up(n)))
+    pub(super) fn new(node_count: u8) -> Self {
+        let mut events = Self::default();
+        for node in 1..=node_count {
+            events = events.publish(Event::NodeUp {
+                node: node_name(node.into()),
+                address: Ipv4Addr::new(10, 0, 0, node),
+                role: None,
+            });
+        }
+        events
     }
 
     /// Three voters that have reported their lists; the first one is the leader in term 7.
-    pub(super) fn of_three() -> Self {
-        (1..=3).fold(Self::new(3), |tale, n| {
-            tale.cluster(n, 0xc1).leads(n, 7, 1).looks(n, &[1, 2, 3])
-        })
+    pub(super) fn three_voters() -> Self {
+        let mut events = Self::new(3).all_follow(7, 1);
+        for node in 1..=3 {
+            events = events.in_cluster(node, 0xc1).lists_voters(node, &[1, 2, 3]);
+        }
+        events
+    }
+
+    fn now(&self) -> Stamp {
+        Stamp {
+            mono: (self.now_ms + 1_000) * 1_000_000,
+            wall: jiff::Timestamp::UNIX_EPOCH,
+        }
     }
 
     fn publish(mut self, event: Event) -> Self {
-        let seq = u64::try_from(self.entry.len()).unwrap_or(0) + 1;
-        self.entry.push(Entry {
+        let seq = self.entries.last().map_or(1, |last| last.seq + 1);
+        self.entries.push(Entry {
             seq,
-            at: stamp(self.ms),
+            at: self.now(),
             event,
         });
         self
     }
 
-    /// The run has `--patience`.
-    pub(super) fn patient(self, patience: u32) -> Self {
+    pub(super) fn with_patience(self, patience: u32) -> Self {
         Self { patience, ..self }
     }
 
-    pub(super) fn wait(mut self, ms: u64) -> Self {
-        self.ms += ms;
+    pub(super) fn wait_ms(mut self, ms: u64) -> Self {
+        self.now_ms += ms;
         self
     }
 
-    /// From the next sample on, this member reports that cluster ID.
-    pub(super) fn cluster(mut self, n: u64, id: u64) -> Self {
-        self.own.entry(n).or_default().cluster = MemberId(id);
+    /// Waits a second and adds some events, this many times.
+    pub(super) fn each_second(mut self, seconds: u64, add_events: impl Fn(Self) -> Self) -> Self {
+        for _ in 0..seconds {
+            self = add_events(self.wait_ms(1_000));
+        }
         self
     }
 
-    /// From the next sample on, this member reports that leader.
-    pub(super) fn leads(mut self, n: u64, term: u64, leader: u64) -> Self {
-        let own = self.own.entry(n).or_default();
-        (own.term, own.leader) = (term, MemberId(leader));
+    /// Three voters report the same list once a second.
+    pub(super) fn sample_for(self, seconds: u64) -> Self {
+        self.each_second(seconds, Self::all_list_three_voters)
+    }
+
+    pub(super) fn all_list_three_voters(self) -> Self {
+        self.lists_voters(1, &[1, 2, 3])
+            .lists_voters(2, &[1, 2, 3])
+            .lists_voters(3, &[1, 2, 3])
+    }
+
+    /// From its next sample on, the member reports this cluster ID.
+    pub(super) fn in_cluster(mut self, node: u64, cluster: u64) -> Self {
+        self.statuses.entry(node).or_default().cluster = MemberId(cluster);
         self
     }
 
-    /// From the next sample on, this member reports an error.
-    pub(super) fn error(mut self, n: u64, error: &str) -> Self {
-        self.own.entry(n).or_default().errors = vec![error.to_owned()];
+    /// From its next sample on, the member reports this leader.
+    pub(super) fn follows(mut self, node: u64, term: u64, leader: u64) -> Self {
+        let status = self.statuses.entry(node).or_default();
+        status.term = term;
+        status.leader = MemberId(leader);
         self
     }
 
-    fn look(self, n: u64, members: Option<Vec<Member>>, learner: bool) -> Self {
+    pub(super) fn all_follow(self, term: u64, leader: u64) -> Self {
+        self.follows(1, term, leader)
+            .follows(2, term, leader)
+            .follows(3, term, leader)
+    }
+
+    /// From its next sample on, the member reports this error.
+    pub(super) fn with_error(mut self, node: u64, error: &str) -> Self {
+        self.statuses.entry(node).or_default().errors = vec![error.to_owned()];
+        self
+    }
+
+    /// From its next sample on, the member reports this Raft index.
+    pub(super) fn at_index(mut self, node: u64, index: u64) -> Self {
+        self.statuses.entry(node).or_default().index = index;
+        self
+    }
+
+    /// The member answers with its status. A learner returns no list.
+    fn answers(self, node: u64, members: Option<Vec<Member>>) -> Self {
         let status = MemberStatus {
-            id: MemberId(n),
-            learner,
-            ..self.own.get(&n).cloned().unwrap_or_default()
+            id: MemberId(node),
+            learner: members.is_none(),
+            ..self.statuses.get(&node).cloned().unwrap_or_default()
         };
-        let seen = stamp(self.ms);
         let sample = EtcdSample {
-            seen,
+            seen: self.now(),
             members,
             status: Some(status),
             error: None,
@@ -115,63 +169,65 @@ impl EventFixture {
             missed: 0,
         };
         self.publish(Event::Etcd {
-            node: name(n),
+            node: node_name(node),
             sample,
         })
     }
 
-    /// This voter reports a list of voters.
-    pub(super) fn looks(self, n: u64, voters: &[u64]) -> Self {
-        self.look(
-            n,
-            Some(voters.iter().map(|n| member(*n, true, false)).collect()),
-            false,
-        )
+    pub(super) fn lists_voters(self, node: u64, voter_nodes: &[u64]) -> Self {
+        self.answers(node, Some(voters(voter_nodes)))
     }
 
-    /// The first member's list has another learner without a name.
-    pub(super) fn adds(self, n: u64, learner: u64) -> Self {
-        self.adds_to(n, &[1], learner)
+    /// The list has the first voter, and a learner without a name.
+    pub(super) fn lists_new_learner(self, node: u64, learner: u64) -> Self {
+        self.lists_new_learners(node, &[learner])
     }
 
-    pub(super) fn adds_to(self, n: u64, voters: &[u64], learner: u64) -> Self {
-        let mut list: Vec<Member> = voters.iter().map(|n| member(*n, true, false)).collect();
-        list.push(member(learner, false, true));
-        self.look(n, Some(list), false)
+    /// The list has the first voter, and learners without names.
+    pub(super) fn lists_new_learners(self, node: u64, learners: &[u64]) -> Self {
+        let mut members = vec![voter(1)];
+        members.extend(learners.iter().copied().map(new_learner));
+        self.answers(node, Some(members))
     }
 
-    /// The first member's list has these learners without names.
-    pub(super) fn learners(self, n: u64, learners: &[u64]) -> Self {
-        let list = std::iter::once(member(1, true, false))
-            .chain(learners.iter().map(|n| member(*n, false, true)));
-        self.look(n, Some(list.collect()), false)
+    pub(super) fn lists_voters_and_new_learner(
+        self,
+        node: u64,
+        voter_nodes: &[u64],
+        learner: u64,
+    ) -> Self {
+        let mut members = voters(voter_nodes);
+        members.push(new_learner(learner));
+        self.answers(node, Some(members))
     }
 
-    /// A list with voters, and learners that have started.
-    pub(super) fn learners_of(self, n: u64, voters: &[u64], learners: &[u64]) -> Self {
-        let voters = voters.iter().map(|n| member(*n, true, false));
-        let list = voters.chain(learners.iter().map(|n| member(*n, true, true)));
-        self.look(n, Some(list.collect()), false)
+    pub(super) fn lists_started_learners(
+        self,
+        node: u64,
+        voter_nodes: &[u64],
+        learners: &[u64],
+    ) -> Self {
+        let mut members = voters(voter_nodes);
+        members.extend(learners.iter().copied().map(started_learner));
+        self.answers(node, Some(members))
     }
 
-    pub(super) fn nameless_voter(self, n: u64, voter: u64) -> Self {
-        self.look(
-            n,
-            Some(vec![member(1, true, false), member(voter, false, false)]),
-            false,
-        )
+    /// The list has the first voter, and another one without a name.
+    pub(super) fn lists_nameless_voter(self, node: u64, nameless: u64) -> Self {
+        let nameless = Member {
+            name: String::new(),
+            ..voter(nameless)
+        };
+        self.answers(node, Some(vec![voter(1), nameless]))
     }
 
-    /// This member reports that it is a learner, and returns no list.
-    pub(super) fn learns(self, n: u64) -> Self {
-        self.look(n, None, true)
+    pub(super) fn answers_as_learner(self, node: u64) -> Self {
+        self.answers(node, None)
     }
 
-    /// This member does not answer.
-    pub(super) fn down(self, n: u64) -> Self {
-        let seen = stamp(self.ms);
+    pub(super) fn does_not_answer(self, node: u64) -> Self {
         let sample = EtcdSample {
-            seen,
+            seen: self.now(),
             members: None,
             status: None,
             error: Some("refused".into()),
@@ -180,37 +236,167 @@ impl EventFixture {
             missed: 0,
         };
         self.publish(Event::Etcd {
-            node: name(n),
+            node: node_name(node),
             sample,
         })
     }
 
-    pub(super) fn moment(self, n: u64, moment: Moment) -> Self {
-        let seen = stamp(self.ms);
+    pub(super) fn reaches(self, node: u64, moment: Moment) -> Self {
+        self.publish_moment(node, node_name(node), moment)
+    }
+
+    pub(super) fn reaches_without_name(self, node: u64, moment: Moment) -> Self {
+        self.publish_moment(node, String::new(), moment)
+    }
+
+    fn publish_moment(self, node: u64, name: String, moment: Moment) -> Self {
+        let now = self.now();
         self.publish(Event::Member {
-            id: MemberId(n),
-            name: name(n),
+            id: MemberId(node),
+            name,
             moment,
-            seen,
+            seen: now,
         })
     }
 
-    /// The same before the member has started.
-    pub(super) fn nameless_moment(self, n: u64, moment: Moment) -> Self {
-        let seen = stamp(self.ms);
-        self.publish(Event::Member {
-            id: MemberId(n),
-            name: String::new(),
-            moment,
-            seen,
-        })
-    }
-
-    pub(super) fn kubeadm(self, n: u64, command: &str) -> Self {
+    pub(super) fn starts_kubeadm(self, node: u64, command: &str) -> Self {
         self.publish(Event::KubeadmStarted {
-            node: name(n),
+            node: node_name(node),
             argv: vec!["kubeadm".into(), command.into()],
         })
+    }
+
+    pub(super) fn prints_line(self, node: u64, line: &str) -> Self {
+        let now = self.now();
+        self.publish(Event::KubeadmLine {
+            node: node_name(node),
+            seen: now,
+            line: line.to_owned(),
+        })
+    }
+
+    pub(super) fn ends_kubeadm(self, node: u64, code: Option<i32>, error: Option<&str>) -> Self {
+        self.publish(Event::KubeadmFinished {
+            node: node_name(node),
+            code,
+            phase: None,
+            error: error.map(str::to_owned),
+            took: Duration::ZERO,
+        })
+    }
+
+    /// `init` ends on the first node, whose member does not answer five seconds later.
+    pub(super) fn initialized(self) -> Self {
+        self.publish_work(1, Work::Init)
+            .wait_ms(5_000)
+            .does_not_answer(1)
+    }
+
+    pub(super) fn joined(self, node: u64) -> Self {
+        self.publish_work(node, Work::Join)
+    }
+
+    fn publish_work(self, node: u64, work: Work) -> Self {
+        let began = self.now();
+        self.publish(Event::Worked {
+            work,
+            on: node_name(node),
+            began,
+            took: Duration::ZERO,
+        })
+    }
+
+    /// The node writes etcd's manifest with this `--initial-cluster`.
+    pub(super) fn writes_manifest(self, node: u64, entries: &[&str]) -> Self {
+        self.writes_manifest_with_name(node, &node_name(node), entries)
+    }
+
+    pub(super) fn writes_manifest_with_name(self, node: u64, name: &str, entries: &[&str]) -> Self {
+        let entries = entries.iter().map(|entry| (*entry).to_owned()).collect();
+        self.publish_notice(
+            node,
+            Notice::InitialCluster {
+                entries,
+                name: Some(name.to_owned()),
+            },
+        )
+    }
+
+    pub(super) fn starts_etcd(self, node: u64) -> Self {
+        self.publish_notice(
+            node,
+            Notice::ProcessStarted {
+                component: "etcd".into(),
+                times: 1,
+            },
+        )
+    }
+
+    pub(super) fn reports_hash(self, node: u64, revision: u64, compacted: u64, hash: u32) -> Self {
+        self.publish_notice(
+            node,
+            Notice::DataHash {
+                member: MemberId(node),
+                revision,
+                compacted,
+                hash,
+            },
+        )
+    }
+
+    fn publish_notice(self, node: u64, notice: Notice) -> Self {
+        let now = self.now();
+        self.publish(Event::Noticed {
+            node: node_name(node),
+            seen: now,
+            notice,
+        })
+    }
+
+    /// kubeadm on one node calls the member of another one.
+    pub(super) fn calls_etcd(self, node: u64, method: &str, target: u64) -> Self {
+        let call = EtcdCall {
+            method: method.into(),
+            endpoint: format!("10.0.0.{target}:2379"),
+            began: self.now(),
+            ended: self.now(),
+            answered: Some(0),
+            said: String::new(),
+            disturbed: None,
+        };
+        self.publish(Event::Proxied {
+            node: node_name(node),
+            call,
+        })
+    }
+
+    pub(super) fn acknowledged_write(self, took_ms: u64) -> Self {
+        self.ends_write(took_ms, CallEnd::Ok)
+    }
+
+    pub(super) fn unanswered_write(self, took_ms: u64) -> Self {
+        self.ends_write(took_ms, CallEnd::Unknown { why: "late".into() })
+    }
+
+    fn ends_write(self, took_ms: u64, end: CallEnd) -> Self {
+        let ended = self.now();
+        let began = Stamp {
+            mono: ended.mono.saturating_sub(took_ms * 1_000_000),
+            ..ended
+        };
+
+        let call = ClientCall {
+            client: "writer cp-1".into(),
+            node: node_name(1),
+            op: Op::Write,
+            key: "k".into(),
+            value: Some(1),
+            began,
+            ended,
+            end,
+            revision: 1,
+        };
+        self.publish(Event::Called { call })
     }
 
     pub(super) fn fault(self, moment: FaultMoment) -> Self {
@@ -223,145 +409,7 @@ impl EventFixture {
         })
     }
 
-    pub(super) fn ends(self, n: u64, code: Option<i32>, error: Option<&str>) -> Self {
-        let error = error.map(str::to_owned);
-        self.publish(Event::KubeadmFinished {
-            node: name(n),
-            code,
-            phase: None,
-            error,
-            took: Duration::ZERO,
-        })
-    }
-
-    /// `init` ends on the first node, and the cluster is watched for a while.
-    pub(super) fn initialized(self) -> Self {
-        let began = stamp(self.ms);
-        self.publish(Event::Worked {
-            work: Work::Init,
-            on: name(1),
-            began,
-            took: Duration::ZERO,
-        })
-        .wait(5_000)
-        .down(1)
-    }
-
-    pub(super) fn kubeadm_line(self, n: u64, line: &str) -> Self {
-        let seen = stamp(self.ms);
-        self.publish(Event::KubeadmLine {
-            node: name(n),
-            seen,
-            line: line.to_owned(),
-        })
-    }
-
-    /// From the next sample on, this member reports that Raft index.
-    pub(super) fn at_index(mut self, n: u64, index: u64) -> Self {
-        self.own.entry(n).or_default().index = index;
-        self
-    }
-
-    pub(super) fn joined(self, n: u64) -> Self {
-        let began = stamp(self.ms);
-        self.publish(Event::Worked {
-            work: Work::Join,
-            on: name(n),
-            began,
-            took: Duration::ZERO,
-        })
-    }
-
-    pub(super) fn manifest(self, n: u64, entries: &[&str]) -> Self {
-        self.named_manifest(n, &name(n), entries)
-    }
-
-    /// The same with this `--name`.
-    pub(super) fn named_manifest(self, n: u64, member: &str, entries: &[&str]) -> Self {
-        let notice = Notice::InitialCluster {
-            entries: entries.iter().map(|e| (*e).to_owned()).collect(),
-            name: Some(member.to_owned()),
-        };
-        let seen = stamp(self.ms);
-        self.publish(Event::Noticed {
-            node: name(n),
-            seen,
-            notice,
-        })
-    }
-
-    /// Its etcd process starts for the first time.
-    pub(super) fn runs(self, n: u64) -> Self {
-        let notice = Notice::ProcessStarted {
-            component: "etcd".into(),
-            times: 1,
-        };
-        let seen = stamp(self.ms);
-        self.publish(Event::Noticed {
-            node: name(n),
-            seen,
-            notice,
-        })
-    }
-
-    pub(super) fn hash(self, n: u64, revision: u64, compacted: u64, hash: u32) -> Self {
-        let seen = stamp(self.ms);
-        self.publish(Event::Noticed {
-            node: name(n),
-            seen,
-            notice: Notice::DataHash {
-                member: MemberId(n),
-                revision,
-                compacted,
-                hash,
-            },
-        })
-    }
-
-    /// kubeadm on one node calls another node's member.
-    pub(super) fn proxied(self, n: u64, method: &str, of: u64) -> Self {
-        let at = stamp(self.ms);
-        let endpoint = format!("10.0.0.{of}:2379");
-        let call = EtcdCall {
-            method: method.into(),
-            endpoint,
-            began: at,
-            ended: at,
-            answered: Some(0),
-            said: String::new(),
-            disturbed: None,
-        };
-        self.publish(Event::Proxied {
-            node: name(n),
-            call,
-        })
-    }
-
-    /// A write ends that started this many milliseconds ago.
-    pub(super) fn writes(self, n: u64, ago: u64, ok: bool) -> Self {
-        let end = if ok {
-            CallEnd::Ok
-        } else {
-            CallEnd::Unknown { why: "late".into() }
-        };
-        let call = ClientCall {
-            client: format!("writer {}", name(n)),
-            node: name(n),
-            op: Op::Write,
-            key: "k".into(),
-            value: Some(1),
-            began: Stamp {
-                mono: stamp(self.ms).mono.saturating_sub(ago * 1_000_000),
-                ..stamp(0)
-            },
-            ended: stamp(self.ms),
-            end,
-            revision: 1,
-        };
-        self.publish(Event::Called { call })
-    }
-
-    pub(super) fn task(self, task: &str, outcome: Outcome, counts: bool) -> Self {
+    pub(super) fn ends_task(self, task: &str, outcome: Outcome, counts: bool) -> Self {
         self.publish(Event::TaskFinished {
             index: 1,
             name: task.into(),
@@ -371,60 +419,52 @@ impl EventFixture {
         })
     }
 
-    pub(super) fn cleaned(self, left: &[&str]) -> Self {
+    pub(super) fn cleans_up(self, left: &[&str]) -> Self {
         self.publish(Event::Cleaned {
             removed: vec!["container x".into()],
-            left: left.iter().map(|l| (*l).to_owned()).collect(),
+            left: left.iter().map(|object| (*object).to_owned()).collect(),
         })
     }
 
-    /// The result of one invariant.
-    pub(super) fn judged(self, one: Invariant) -> (Verdict, String) {
-        self.judged_with(one, 1)
+    pub(super) fn verdict(self, invariant: Invariant) -> Verdict {
+        self.judge(invariant).0
     }
 
-    /// The same with this limit for learners.
-    pub(super) fn judged_with(self, one: Invariant, learners: usize) -> (Verdict, String) {
-        let off = Invariant::ALL
+    /// The verdict on one invariant, and its text.
+    pub(super) fn judge(self, invariant: Invariant) -> (Verdict, String) {
+        self.judge_with_max_learners(invariant, 1)
+    }
+
+    pub(super) fn judge_with_max_learners(
+        self,
+        invariant: Invariant,
+        max_learners: usize,
+    ) -> (Verdict, String) {
+        let others = Invariant::ALL
             .into_iter()
-            .filter(|other| *other != one)
-            .collect();
-        let mut all = Invariance::new(
-            &Invariants {
-                fail_fast: true,
-                off,
-            },
-            CaseSetup {
-                max_learners: learners,
-                ..CaseSetup::default()
-            },
-        );
+            .filter(|other| *other != invariant);
+        let settings = Invariants {
+            fail_fast: true,
+            off: others.collect(),
+        };
+        let setup = CaseSetup {
+            max_learners,
+            ..CaseSetup::default()
+        };
+        let mut checker = Invariance::new(&settings, setup);
+
         let mut state = State::default();
         state.cluster.patience = self.patience;
-        for entry in &self.entry {
+        for entry in &self.entries {
             state.apply(entry);
-            if let Some(broken) = all
-                .apply(entry, &state.cluster)
-                .pop()
-                .map(|verdict| verdict.judgement)
-            {
-                assert!(!broken.evidence.is_empty(), "what shows it?");
-                return (broken.verdict, broken.saw);
+            if let Some(violated) = checker.apply(entry, &state.cluster).pop() {
+                let judgement = violated.judgement;
+                assert!(!judgement.evidence.is_empty(), "a violation needs evidence");
+                return (judgement.verdict, judgement.saw);
             }
         }
-        let judgement = all.end(&state.cluster).remove(0).judgement;
+
+        let judgement = checker.end(&state.cluster).remove(0).judgement;
         (judgement.verdict, judgement.saw)
     }
-}
-
-/// All three members report their lists once a second.
-pub(super) fn time(mut tale: EventFixture, seconds: u64) -> EventFixture {
-    for _ in 0..seconds {
-        tale = tale
-            .wait(1_000)
-            .looks(1, &[1, 2, 3])
-            .looks(2, &[1, 2, 3])
-            .looks(3, &[1, 2, 3]);
-    }
-    tale
 }

@@ -2,257 +2,305 @@
 //! may change later, and etcd does not read the setting again.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 
-use super::{About, End, Examples, Rule, Shown, View, names};
+use super::samples::describe_list;
+use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, Event, Member, MemberId, Notice};
+use crate::state::ClusterState;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I8 initial-cluster",
     wanted: "a joining member's `--initial-cluster` is the member list at the time it was added, each entry with its own name",
     evidence: "`/etc/kubernetes/manifests/etcd.yaml` as written during `kubeadm join`, and the first list that holds the new member; a repeated join may have the current list",
     tolerance: "judged once a join",
     inconclusive: "a join succeeded, and its manifest or its member was not seen; or several members were added between two samples",
     origin: "kubernetes/kubeadm#2005, #2095",
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
-/// Number of members whose first lists are kept.
-const ADDS: usize = 64;
+/// The first lists of this many members are remembered.
+const MAX_FIRST_LISTS: usize = 64;
 
-/// The first list that contains each member, and manifests whose member is in no list yet.
 #[derive(Default)]
 pub(super) struct InitialCluster {
-    adds: BTreeMap<MemberId, Add>,
-    open: Vec<Manifest>,
-    equal: Examples,
-    unsure: Option<String>,
-    /// Nodes on which a join has written a manifest.
-    written: BTreeSet<String>,
-    /// Nodes whose joins have succeeded.
-    joined: BTreeSet<String>,
+    first_lists: BTreeMap<MemberId, FirstList>,
+    /// Manifests whose member is in no list yet.
+    pending_manifests: Vec<Manifest>,
+    correct_nodes: Examples,
+    /// A node whose manifest differs from a list that may not be the one from when its member was added.
+    ambiguous_node: Option<String>,
+    nodes_with_manifest: BTreeSet<String>,
+    joined_nodes: BTreeSet<String>,
 }
 
-struct Add {
-    list: Vec<Member>,
+/// The first list that contains a member.
+struct FirstList {
+    members: Vec<Member>,
     seq: u64,
-    /// Was it the only new member?
-    alone: bool,
+    has_several_new_members: bool,
 }
 
+/// etcd's manifest, as a join has written it.
 struct Manifest {
     node: String,
     /// Its `--name`.
-    name: String,
+    member_name: String,
+    /// The entries of its `--initial-cluster`: `NAME=URL`.
     entries: Vec<String>,
     seq: u64,
 }
 
 impl Rule for InitialCluster {
-    fn apply(&mut self, told: &Entry, view: &View) -> Option<Shown> {
-        if let Event::Noticed {
-            node,
-            notice: Notice::InitialCluster { entries, name },
-            ..
-        } = &told.event
-            && view.nodes.get(node).is_some_and(|node| node.joining)
-        {
-            self.written.insert(node.clone());
-            let name = name.clone().unwrap_or_else(|| node.clone());
-            self.open.push(Manifest {
-                node: node.clone(),
-                name,
-                entries: entries.clone(),
-                seq: told.seq,
-            });
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+        match &entry.event {
+            Event::Noticed {
+                node,
+                notice: Notice::InitialCluster { entries, name },
+                ..
+            } if context.is_joining(node) => {
+                self.nodes_with_manifest.insert(node.clone());
+                self.pending_manifests.push(Manifest {
+                    node: node.clone(),
+                    member_name: name.as_ref().unwrap_or(node).clone(),
+                    entries: entries.clone(),
+                    seq: entry.seq,
+                });
+            }
+            Event::Etcd { sample, .. } => {
+                if let Some(members) = &sample.members {
+                    self.record_first_lists(members, entry.seq);
+                }
+            }
+            event => {
+                if let Some(node) = context.node_joined_with_member(event) {
+                    self.joined_nodes.insert(node.to_owned());
+                }
+            }
         }
-        self.joined
-            .extend(view.joined_with_member(&told.event).map(str::to_owned));
-        if let Event::Etcd { sample, .. } = &told.event
-            && let Some(list) = &sample.members
-        {
-            self.keep(list, told.seq);
+
+        for manifest in std::mem::take(&mut self.pending_manifests) {
+            self.check_or_postpone(manifest, context.state)?;
         }
-        self.look(view)
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        if let Some(why) = &self.unsure {
-            return End::Inconclusive(why.clone());
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if let Some(node) = &self.ambiguous_node {
+            return RuleResult::Inconclusive(format!(
+                "several members were added between two samples, one of them on {node}"
+            ));
         }
-        if let Some(node) = self.joined.difference(&self.written).next() {
-            return End::Inconclusive(format!(
+        if let Some(node) = self
+            .joined_nodes
+            .difference(&self.nodes_with_manifest)
+            .next()
+        {
+            return RuleResult::Inconclusive(format!(
                 "{node} joined, but was not seen to write etcd's manifest"
             ));
         }
-        if let Some(open) = self
-            .open
-            .iter()
-            .find(|open| self.joined.contains(&open.node))
-        {
-            return End::Inconclusive(format!(
-                "no list contains the member that {} added",
-                open.node
-            ));
+        for Manifest { node, .. } in &self.pending_manifests {
+            if self.joined_nodes.contains(node) {
+                return RuleResult::Inconclusive(format!(
+                    "no list contains the member that {node} added"
+                ));
+            }
         }
-        if self.equal.is_empty() {
-            view.without_joins()
+
+        if self.correct_nodes.is_empty() {
+            context.result_without_joins()
         } else {
-            End::Held(self.equal.shown("equal for ", ", "))
+            self.correct_nodes.to_result("equal for ", ", ")
         }
     }
 }
 
 impl InitialCluster {
-    fn keep(&mut self, list: &[Member], seq: u64) {
-        let new: Vec<MemberId> = list
+    fn record_first_lists(&mut self, members: &[Member], seq: u64) {
+        let new_ids: Vec<MemberId> = members
             .iter()
             .map(|member| member.id)
-            .filter(|id| !self.adds.contains_key(id))
+            .filter(|id| !self.first_lists.contains_key(id))
             .collect();
-        for id in &new {
-            self.adds.insert(
-                *id,
-                Add {
-                    list: list.to_vec(),
-                    seq,
-                    alone: new.len() == 1,
-                },
-            );
+        for id in &new_ids {
+            let first_list = FirstList {
+                members: members.to_vec(),
+                seq,
+                has_several_new_members: new_ids.len() > 1,
+            };
+            self.first_lists.insert(*id, first_list);
         }
-        while self.adds.len() > ADDS {
-            let oldest = self
-                .adds
-                .iter()
-                .min_by_key(|(_, add)| add.seq)
-                .map(|(id, _)| *id);
-            oldest.and_then(|id| self.adds.remove(&id));
+
+        while self.first_lists.len() > MAX_FIRST_LISTS
+            && let Some(id) = self.oldest_member()
+        {
+            self.first_lists.remove(&id);
         }
     }
 
-    fn look(&mut self, view: &View) -> Option<Shown> {
-        let mut open = Vec::new();
-        for manifest in std::mem::take(&mut self.open) {
-            let address = view.nodes.get(&manifest.node).and_then(|node| node.address);
-            let own = |member: &&Member| address.is_some_and(|address| member.is_at(address));
-            let list = view.latest();
-            let add = list.and_then(|list| self.adds.get(&list.value.iter().find(own)?.id));
-            let (Some(add), Some(list)) = (add, list) else {
-                open.push(manifest);
-                continue;
-            };
-            // a repeated join finds its entry in the list, and uses the current list
-            let own = address.map(|address| address.to_string());
-            let wrong = |list: &[Member]| check(&manifest, list, own.as_deref());
-            let wrong = wrong(&add.list).filter(|_| wrong(&list.value).is_some());
-            let shows = [manifest.seq, add.seq];
-            match wrong {
-                None => self.equal.push(manifest.node, shows),
-                Some(_) if !add.alone => {
-                    self.unsure = Some(format!(
-                        "several members were added between two samples, one of them on {}",
-                        manifest.node
-                    ));
-                }
-                Some(why) => {
-                    return Some(Shown::new(
-                        format!("etcd.yaml of {}: {why}", manifest.node),
-                        shows,
-                    ));
-                }
+    fn oldest_member(&self) -> Option<MemberId> {
+        let oldest = self.first_lists.iter().min_by_key(|(_, list)| list.seq);
+        oldest.map(|(id, _)| *id)
+    }
+
+    /// Compares a manifest with the lists. It stays pending while no list contains its member.
+    fn check_or_postpone(
+        &mut self,
+        manifest: Manifest,
+        state: &ClusterState,
+    ) -> Result<(), Violation> {
+        let address = state
+            .nodes
+            .get(&manifest.node)
+            .and_then(|node| node.address);
+        let (Some(address), Some(current_list)) = (address, state.latest()) else {
+            self.pending_manifests.push(manifest);
+            return Ok(());
+        };
+        let member = current_list
+            .value
+            .iter()
+            .find(|member| member.is_at(address));
+        let Some(first_list) = member.and_then(|member| self.first_lists.get(&member.id)) else {
+            self.pending_manifests.push(manifest);
+            return Ok(());
+        };
+
+        // A repeated join finds its entry in the list, and uses the current list.
+        let matches_current_list = manifest.find_flaw(&current_list.value, address).is_none();
+        let evidence = [manifest.seq, first_list.seq];
+
+        match manifest.find_flaw(&first_list.members, address) {
+            None => self.correct_nodes.push(manifest.node, evidence),
+            Some(_) if matches_current_list => self.correct_nodes.push(manifest.node, evidence),
+            Some(_) if first_list.has_several_new_members => {
+                self.ambiguous_node = Some(manifest.node);
+            }
+            Some(flaw) => {
+                return Err(Violation::new(
+                    format!("etcd.yaml of {}: {flaw}", manifest.node),
+                    evidence,
+                ));
             }
         }
-        self.open = open;
+        Ok(())
+    }
+}
+
+impl Manifest {
+    /// What is wrong with it, compared with a member list. `address` is that of its node.
+    fn find_flaw(&self, members: &[Member], address: Ipv4Addr) -> Option<String> {
+        let flag_value = self.entries.join(",");
+        let peers: Vec<Peer<'_>> = self
+            .entries
+            .iter()
+            .map(|entry| Peer::parse(entry))
+            .collect();
+
+        let names: BTreeSet<&str> = peers.iter().map(|peer| peer.name).collect();
+        if names.contains("") || names.len() != peers.len() {
+            return Some(format!(
+                "the entries of {flag_value} do not all have different names"
+            ));
+        }
+
+        if peers
+            .iter()
+            .any(|peer| peer.is_at(address) && peer.name != self.member_name)
+        {
+            return Some(format!("its own entry in {flag_value} has a wrong name"));
+        }
+
+        let urls: BTreeSet<&str> = peers.iter().map(|peer| peer.url).collect();
+        let listed_urls: BTreeSet<&str> = members
+            .iter()
+            .flat_map(|member| &member.peer_urls)
+            .map(String::as_str)
+            .collect();
+        if urls != listed_urls {
+            return Some(format!(
+                "it contains {flag_value}, but the member list when it was added was {}",
+                describe_list(members)
+            ));
+        }
         None
     }
 }
 
-/// What is wrong with a manifest, compared with a member list.
-fn check(manifest: &Manifest, list: &[Member], own: Option<&str>) -> Option<String> {
-    let parts: Vec<(&str, &str)> = manifest
-        .entries
-        .iter()
-        .map(|entry| entry.split_once('=').unwrap_or(("", entry)))
-        .collect();
-    let said = manifest.entries.join(",");
-    let names_said: BTreeSet<&str> = parts.iter().map(|(name, _)| *name).collect();
-    if names_said.contains("") || names_said.len() != parts.len() {
-        return Some(format!(
-            "the entries of {said} do not all have different names"
-        ));
+/// An entry of `--initial-cluster`.
+struct Peer<'a> {
+    name: &'a str,
+    url: &'a str,
+}
+
+impl<'a> Peer<'a> {
+    fn parse(entry: &'a str) -> Self {
+        let (name, url) = entry.split_once('=').unwrap_or(("", entry));
+        Self { name, url }
     }
-    let named = |(name, url): &(&str, &str)| {
-        own.is_none_or(|own| !url.contains(&format!("//{own}:")) || *name == manifest.name)
-    };
-    if !parts.iter().all(named) {
-        return Some(format!("its own entry in {said} has a wrong name"));
+
+    fn is_at(&self, address: Ipv4Addr) -> bool {
+        self.url.contains(&format!("//{address}:"))
     }
-    let urls: BTreeSet<&str> = parts.iter().map(|(_, url)| *url).collect();
-    let listed: BTreeSet<&str> = list
-        .iter()
-        .flat_map(|member| member.peer_urls.iter().map(String::as_str))
-        .collect();
-    (urls != listed).then(|| {
-        format!(
-            "it contains {said}, but the member list when it was added was {}",
-            names(list)
-        )
-    })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::InitialCluster;
+    const INVARIANT: Invariant = Invariant::InitialCluster;
 
     fn joining() -> EventFixture {
-        EventFixture::new(3).looks(1, &[1, 2]).kubeadm(3, "join")
+        EventFixture::new(3)
+            .lists_voters(1, &[1, 2])
+            .starts_kubeadm(3, "join")
     }
 
-    fn judged(entries: &[&str]) -> (Verdict, String) {
+    fn judge_manifest(entries: &[&str]) -> (Verdict, String) {
         joining()
-            .manifest(3, entries)
-            .wait(30)
-            .adds_to(1, &[1, 2], 3)
-            .judged(ONE)
+            .writes_manifest(3, entries)
+            .wait_ms(30)
+            .lists_voters_and_new_learner(1, &[1, 2], 3)
+            .judge(INVARIANT)
     }
 
     #[test]
-    fn one_entry_too_few_or_a_name_twice_breaks_it() {
-        let [one, two, three] = [
+    fn a_missing_entry_or_a_wrong_name_breaks_it() {
+        let [first, second, third] = [
             "cp-1=https://10.0.0.1:2380",
             "cp-2=https://10.0.0.2:2380",
             "cp-3=https://10.0.0.3:2380",
         ];
         assert_eq!(
-            judged(&[one, two, three]),
+            judge_manifest(&[first, second, third]),
             (Verdict::Pass, "equal for cp-3".into())
         );
         assert_eq!(
-            judged(&["1bcb=https://10.0.0.1:2380", two, three]).0,
+            judge_manifest(&["1bcb=https://10.0.0.1:2380", second, third]).0,
             Verdict::Pass,
             "any name stands in for another's"
         );
-        let (verdict, saw) = judged(&[two, three]);
+        let (verdict, actual) = judge_manifest(&[second, third]);
         assert_eq!(verdict, Verdict::Fail);
         assert_eq!(
-            saw,
+            actual,
             format!(
-                "etcd.yaml of cp-3: it contains {two},{three}, but the member list when it was added was cp-1, cp-2, 3 (learner)"
+                "etcd.yaml of cp-3: it contains {second},{third}, but the member list when it was added was cp-1, cp-2, 3 (learner)"
             )
         );
         assert_eq!(
-            judged(&[one, two, "=https://10.0.0.3:2380"]).0,
+            judge_manifest(&[first, second, "=https://10.0.0.3:2380"]).0,
             Verdict::Fail
         );
         assert_eq!(
-            judged(&[one, two, "cp-2=https://10.0.0.3:2380"]).0,
+            judge_manifest(&[first, second, "cp-2=https://10.0.0.3:2380"]).0,
             Verdict::Fail
         );
         assert_eq!(
-            judged(&[one, two, "x=https://10.0.0.3:2380"]).0,
+            judge_manifest(&[first, second, "x=https://10.0.0.3:2380"]).0,
             Verdict::Fail,
             "not its own name"
         );
@@ -260,40 +308,40 @@ mod tests {
 
     #[test]
     fn without_a_join_or_with_two_at_once_nothing_is_judged() {
-        let upgrade = EventFixture::of_three()
-            .manifest(3, &["cp-3=https://10.0.0.3:2380"])
-            .looks(1, &[1, 2, 3]);
+        let upgrade = EventFixture::three_voters()
+            .writes_manifest(3, &["cp-3=https://10.0.0.3:2380"])
+            .lists_voters(1, &[1, 2, 3]);
         assert_eq!(
-            upgrade.judged(ONE).0,
+            upgrade.verdict(INVARIANT),
             Verdict::NotApplicable,
             "no kubeadm runs"
         );
-        let two = EventFixture::new(3)
-            .looks(1, &[1])
-            .kubeadm(2, "join")
-            .kubeadm(3, "join");
-        let two = two
-            .manifest(
+        let two_joins = EventFixture::new(3)
+            .lists_voters(1, &[1])
+            .starts_kubeadm(2, "join")
+            .starts_kubeadm(3, "join");
+        let two_joins = two_joins
+            .writes_manifest(
                 3,
                 &["cp-1=https://10.0.0.1:2380", "cp-3=https://10.0.0.3:2380"],
             )
-            .learners(1, &[2, 3]);
-        assert_eq!(two.judged(ONE).0, Verdict::Inconclusive);
+            .lists_new_learners(1, &[2, 3]);
+        assert_eq!(two_joins.verdict(INVARIANT), Verdict::Inconclusive);
         let written = joining()
-            .down(3)
-            .manifest(3, &["cp-3=https://10.0.0.3:2380"]);
+            .does_not_answer(3)
+            .writes_manifest(3, &["cp-3=https://10.0.0.3:2380"]);
         assert_eq!(
-            written.clone().judged(ONE).0,
+            written.clone().verdict(INVARIANT),
             Verdict::NotApplicable,
             "the join has not ended"
         );
         assert_eq!(
-            written.joined(3).judged(ONE).0,
+            written.joined(3).verdict(INVARIANT),
             Verdict::Inconclusive,
             "no list since"
         );
         assert_eq!(
-            joining().down(3).joined(3).judged(ONE).0,
+            joining().does_not_answer(3).joined(3).verdict(INVARIANT),
             Verdict::Inconclusive,
             "no manifest"
         );
@@ -306,16 +354,15 @@ mod tests {
             "cp-2=https://10.0.0.2:2380",
             "master.lab.example=https://10.0.0.3:2380",
         ];
-        let judged = |name| {
-            joining()
-                .named_manifest(3, name, &entries)
-                .adds_to(1, &[1, 2], 3)
-                .judged(ONE)
-                .0
-        };
-        assert_eq!(
-            (judged("master.lab.example"), judged("cp-3")),
-            (Verdict::Pass, Verdict::Fail)
-        );
+
+        for (name, verdict) in [
+            ("master.lab.example", Verdict::Pass),
+            ("cp-3", Verdict::Fail),
+        ] {
+            let events = joining()
+                .writes_manifest_with_name(3, name, &entries)
+                .lists_voters_and_new_learner(1, &[1, 2], 3);
+            assert_eq!(events.verdict(INVARIANT), verdict, "{name}");
+        }
     }
 }

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use super::{About, End, Examples, Rule, Shown, View};
-use crate::event::{Entry, Event, Member, Work};
-use crate::state::Held;
+use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Entry, Event, Member, MemberStatus};
+use crate::state::{ClusterState, Held};
 use crate::sys::clock::{Stamp, human};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I7 truthful",
     wanted: "a successful join has given a started voter that serves, and a failed one leaves no voter without a name",
     evidence: "the ends of the step and of kubeadm, the member list, the member's own status",
@@ -16,321 +16,389 @@ pub(super) const ABOUT: About = About {
     inconclusive: "no voter answered after a join",
     origin: "kubernetes/kubeadm#3111, #3317; kubernetes/kubernetes#138403",
     known_with_join: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// kubeadm has already waited for the member; this is time for the samples.
-const WITHIN: Duration = Duration::from_secs(10);
-/// The remains of a failed join are read this long after it.
-const RESIDUE: Duration = Duration::from_secs(1);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
+/// What a failed join has left is read this long after it.
+const RESIDUE_DELAY: Duration = Duration::from_secs(1);
 
-/// Joins that ended.
 #[derive(Default)]
-pub(super) struct Truthful {
-    open: Vec<Claim>,
-    seen: Examples,
+pub(super) struct JoinResultMatches {
+    unconfirmed: Vec<JoinResult>,
+    confirmed: Examples,
 }
 
-/// kubeadm's result of a join.
-struct Claim {
+/// The end of a join, as kubeadm has reported it.
+struct JoinResult {
     node: String,
-    joined: bool,
-    at: Stamp,
+    has_succeeded: bool,
+    time: Stamp,
     seq: u64,
 }
 
-/// What a sample shows about a claim.
-enum Look {
-    True(String, Vec<u64>),
-    False(String, Vec<u64>),
-    NotYet,
+/// What the samples show that agrees with the result of a join.
+struct Confirmation {
+    description: String,
+    evidence: Vec<u64>,
 }
 
-impl Rule for Truthful {
-    fn apply(&mut self, told: &Entry, view: &View) -> Option<Shown> {
-        let claim = |node: &String, joined| Claim {
-            node: node.clone(),
-            joined,
-            at: told.at,
-            seq: told.seq,
-        };
-        let member = |node: &String| {
-            view.nodes
-                .get(node)
-                .filter(|node| node.has_member && !view.setup.has_external_etcd)
-        };
-        match &told.event {
-            Event::Worked {
-                work: Work::Join,
-                on,
-                ..
-            } if member(on).is_some() => self.open.push(claim(on, true)),
-            Event::Etcd { .. } => {}
-            Event::KubeadmFinished { node, code, .. } => {
-                // the view already includes the end of this join
-                if *code != Some(0) && member(node).is_some_and(|node| node.joined == Some(told.at))
-                {
-                    self.open.push(claim(node, false));
-                }
-                return None;
-            }
-            Event::KubeadmStarted { node, .. } => {
-                // a node that joins again or was removed has no open claims
-                self.open.retain(|claim| claim.node != *node);
-                return None;
-            }
-            _ => return None,
+impl Rule for JoinResultMatches {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+        if let Some(node) = context.node_joined_with_member(&entry.event) {
+            self.unconfirmed.push(JoinResult::new(node, true, entry));
+            return self.confirm_results(context.state);
         }
-        self.look(view)
+
+        match &entry.event {
+            Event::Etcd { .. } => self.confirm_results(context.state)?,
+            Event::KubeadmFinished { node, code, .. } => {
+                // The state already includes the end of this command.
+                let was_join = context
+                    .state
+                    .nodes
+                    .get(node)
+                    .is_some_and(|node| node.joined == Some(entry.at));
+                if was_join && *code != Some(0) && context.has_stacked_member(node) {
+                    self.unconfirmed.push(JoinResult::new(node, false, entry));
+                }
+            }
+            // A node that joins again or is reset no longer shows the result of its last join.
+            Event::KubeadmStarted { node, .. } => {
+                self.unconfirmed.retain(|result| result.node != *node);
+            }
+            _ => {}
+        }
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        // After a failed join, the last lists are the best information.
-        let last = view
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        let state = context.state;
+        // After a failed join, the last list is the best information, however soon it came.
+        let last_list = state
             .nodes
             .values()
             .filter_map(|node| node.list.as_ref())
             .max_by_key(|list| list.last);
-        let mut seen = self.seen.clone();
-        for claim in &self.open {
-            match last
-                .filter(|list| !claim.joined && list.last >= claim.at)
-                .map(|list| residue(claim, list, view))
-            {
-                Some(Look::True(saw, shows)) => seen.push(saw, shows),
-                Some(Look::False(saw, shows)) => {
-                    return End::Broken(Shown::new(saw, shows).on(&claim.node));
-                }
-                Some(Look::NotYet) | None => return unconfirmed(claim, view),
+
+        let mut confirmed = self.confirmed.clone();
+        for result in &self.unconfirmed {
+            let list = match last_list {
+                Some(list) if !result.has_succeeded && list.last >= result.time => list,
+                _ => return result.explain_missing_confirmation(state),
+            };
+            match result.check_residue(list, state) {
+                Ok(confirmation) => confirmed.push(confirmation.description, confirmation.evidence),
+                Err(violation) => return RuleResult::Violated(violation),
             }
         }
-        if seen.is_empty() {
-            return view.without_joins();
+
+        if confirmed.is_empty() {
+            context.result_without_joins()
+        } else {
+            confirmed.to_result("", "; ")
         }
-        End::Held(seen.shown("", "; "))
     }
 }
 
-impl Truthful {
-    fn look(&mut self, view: &View) -> Option<Shown> {
-        let mut open = Vec::new();
-        for claim in std::mem::take(&mut self.open) {
-            match if claim.joined {
-                joined(&claim, view)
+impl JoinResultMatches {
+    fn confirm_results(&mut self, state: &ClusterState) -> Result<(), Violation> {
+        for result in std::mem::take(&mut self.unconfirmed) {
+            let confirmation = if result.has_succeeded {
+                result.confirm_success(state)?
             } else {
-                failed(&claim, view)
-            } {
-                Look::True(saw, shows) => self.seen.push(saw, shows),
-                Look::False(saw, shows) => return Some(Shown::new(saw, shows).on(&claim.node)),
-                Look::NotYet => open.push(claim),
+                result.confirm_failure(state)?
+            };
+
+            match confirmation {
+                Some(confirmation) => self
+                    .confirmed
+                    .push(confirmation.description, confirmation.evidence),
+                None => self.unconfirmed.push(result),
             }
         }
-        self.open = open;
-        None
+        Ok(())
     }
 }
 
-/// The result if the case ended before the samples showed whether a claim is true.
-fn unconfirmed(claim: &Claim, view: &View) -> End {
-    let why = format!("no voter answered after the join of {}", claim.node);
-    if view.was_interrupted_since(claim.at) {
-        return End::NotApplicable(format!("{why}, while the workflow had members down"));
+impl JoinResult {
+    fn new(node: &str, has_succeeded: bool, entry: &Entry) -> Self {
+        Self {
+            node: node.to_owned(),
+            has_succeeded,
+            time: entry.at,
+            seq: entry.seq,
+        }
     }
-    // an unchanged list is only published once a second
-    let last_sample = view
-        .nodes
-        .keys()
-        .filter_map(|node| view.last(node))
-        .map(|sample| sample.seen)
-        .max();
-    if !claim.joined && last_sample.is_some_and(|seen| seen.since(claim.at) < view.extended(WITHIN))
-    {
-        return End::NotApplicable(format!(
-            "the case ended right after the join of {} had failed",
-            claim.node
-        ));
+
+    /// Whether the node has a voter that serves. `None` while the samples may still show one.
+    fn confirm_success(&self, state: &ClusterState) -> Result<Option<Confirmation>, Violation> {
+        let node = &self.node;
+        let voter_status = fresh_voter_status(state, node);
+        let listed = find_started_member(state, node);
+
+        if let (Some(status), Some(listed)) = (voter_status, listed)
+            && !listed.member.learner
+            && listed.member.id == status.value.id
+        {
+            return Ok(Some(Confirmation {
+                description: format!("{node} joined, and is a voter that serves"),
+                evidence: vec![self.seq, listed.list_seq, status.seq],
+            }));
+        }
+
+        // Without the node's agent, there are no samples of its member.
+        if state.lost(node).is_some()
+            || state.now.since(self.time) < state.extended(CONFIRMATION_TIMEOUT)
+        {
+            return Ok(None);
+        }
+        Err(self.false_success(listed, voter_status.is_some(), state))
     }
-    End::Inconclusive(why)
+
+    fn false_success(
+        &self,
+        listed: Option<ListedMember<'_>>,
+        answers_as_voter: bool,
+        state: &ClusterState,
+    ) -> Violation {
+        let in_list = match listed {
+            None => "no list contains a started member of that node",
+            Some(listed) if listed.member.learner => "the list has it as a learner",
+            Some(_) => "the list has it as a voter",
+        };
+        let in_status = if answers_as_voter {
+            "its member answers as a voter"
+        } else {
+            "its member does not answer as a voter"
+        };
+        let waited = human(state.extended(CONFIRMATION_TIMEOUT));
+        let actual = format!(
+            "kubeadm join on {} succeeded, but {waited} later {in_list}, and {in_status}",
+            self.node
+        );
+
+        let mut evidence = vec![self.seq];
+        if let Some(listed) = listed {
+            evidence.push(listed.list_seq);
+        }
+        Violation::new(actual, evidence).on_node(&self.node)
+    }
+
+    /// What the failed join has left. `None` until there is a list from long enough after it.
+    fn confirm_failure(&self, state: &ClusterState) -> Result<Option<Confirmation>, Violation> {
+        match state.latest() {
+            Some(list) if list.last.since(self.time) >= state.extended(RESIDUE_DELAY) => {
+                self.check_residue(list, state).map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    fn check_residue(
+        &self,
+        list: &Held<Vec<Member>>,
+        state: &ClusterState,
+    ) -> Result<Confirmation, Violation> {
+        let node = &self.node;
+        let address = state.nodes.get(node).and_then(|node| node.address);
+        let member = list.value.iter().find(|member| {
+            member.name == *node || address.is_some_and(|address| member.is_at(address))
+        });
+        let evidence = vec![self.seq, list.seq];
+
+        let residue = match member {
+            None => "no member",
+            Some(member) if member.learner && member.started() => "a learner with a name",
+            Some(member) if member.learner => "a learner without a name",
+            Some(member) if member.started() => "a voter",
+            Some(_) => {
+                let actual = format!(
+                    "the join of {node} failed and left a voter without a name: \
+                     it counts for the quorum, but is not running"
+                );
+                return Err(Violation::new(actual, evidence).on_node(node));
+            }
+        };
+        Ok(Confirmation {
+            description: format!("{node} failed to join, and left {residue}"),
+            evidence,
+        })
+    }
+
+    /// The result of the invariant if the case ended before the samples confirmed this join's result.
+    fn explain_missing_confirmation(&self, state: &ClusterState) -> RuleResult {
+        let node = &self.node;
+        let reason = format!("no voter answered after the join of {node}");
+        if state.was_interrupted_since(self.time) {
+            return RuleResult::NotApplicable(format!(
+                "{reason}, while the workflow had members down"
+            ));
+        }
+
+        // An unchanged list is only published once a second.
+        let last_sample = state
+            .nodes
+            .keys()
+            .filter_map(|node| state.last(node))
+            .map(|sample| sample.seen)
+            .max();
+        let ended_right_after = last_sample
+            .is_some_and(|time| time.since(self.time) < state.extended(CONFIRMATION_TIMEOUT));
+        if !self.has_succeeded && ended_right_after {
+            return RuleResult::NotApplicable(format!(
+                "the case ended right after the join of {node} had failed"
+            ));
+        }
+
+        RuleResult::Inconclusive(reason)
+    }
 }
 
-fn joined(claim: &Claim, view: &View) -> Look {
-    let node = view.nodes.get(&claim.node);
-    let own = node
-        .and_then(|node| view.fresh(node.status.as_ref()))
-        .filter(|status| !status.value.learner);
-    // the member has the name that kubeadm was given, which need not be the container's
-    let is_its = |member: &&Member| {
-        let answers_there = node
-            .and_then(|node| node.status.as_ref())
-            .is_some_and(|status| status.value.id == member.id);
-        member.started()
-            && (answers_there
-                || member.name == claim.node
-                || view.node_of(member) == Some(&claim.node))
-    };
-    let entry = view
-        .latest()
-        .and_then(|list| Some((list, list.value.iter().find(is_its)?)));
-    match (own, entry) {
-        (Some(own), Some((list, member))) if !member.learner && member.id == own.value.id => {
-            Look::True(
-                format!("{} joined, and is a voter that serves", claim.node),
-                vec![claim.seq, list.seq, own.seq],
-            )
-        }
-        // without the node's agent, nobody can tell
-        _ if view.lost(&claim.node).is_some() => Look::NotYet,
-        (own, entry) if view.now.since(claim.at) >= view.extended(WITHIN) => {
-            let listed = match entry {
-                None => "no list contains a started member of that node",
-                Some((_, member)) if member.learner => "the list has it as a learner",
-                Some(_) => "the list has it as a voter",
-            };
-            let serves = if own.is_some() {
-                "its member answers as a voter"
-            } else {
-                "its member does not answer as a voter"
-            };
-            let saw = format!(
-                "kubeadm join on {} succeeded, but {} later {listed}, and {serves}",
-                claim.node,
-                human(view.extended(WITHIN))
-            );
-            Look::False(
-                saw,
-                [Some(claim.seq), entry.map(|(list, _)| list.seq)]
-                    .into_iter()
-                    .flatten()
-                    .collect(),
-            )
-        }
-        _ => Look::NotYet,
-    }
+/// A member, with the event that shows its list.
+#[derive(Clone, Copy)]
+struct ListedMember<'a> {
+    member: &'a Member,
+    list_seq: u64,
 }
 
-fn failed(claim: &Claim, view: &View) -> Look {
-    match view.latest() {
-        Some(list) if list.last.since(claim.at) >= view.extended(RESIDUE) => {
-            residue(claim, list, view)
-        }
-        _ => Look::NotYet,
-    }
+fn last_status<'a>(state: &'a ClusterState, node: &str) -> Option<&'a Held<MemberStatus>> {
+    state.nodes.get(node)?.status.as_ref()
 }
 
-/// The remains of a failed join in the member list.
-fn residue(claim: &Claim, list: &Held<Vec<Member>>, view: &View) -> Look {
-    let node = &claim.node;
-    let address = view.nodes.get(node).and_then(|node| node.address);
-    let own = |member: &&Member| {
-        member.name == *node || address.is_some_and(|address| member.is_at(address))
-    };
-    let shows = vec![claim.seq, list.seq];
-    let what = match list.value.iter().find(own) {
-        None => "no member",
-        Some(member) if member.learner && member.started() => "a learner with a name",
-        Some(member) if member.learner => "a learner without a name",
-        Some(member) if member.started() => "a voter",
-        Some(_) => {
-            let saw = format!(
-                "the join of {node} failed and left a voter without a name: it counts for the quorum, but is not running"
-            );
-            return Look::False(saw, shows);
-        }
-    };
-    Look::True(format!("{node} failed to join, and left {what}"), shows)
+/// The status of the node's member, if it has recently answered as a voter.
+fn fresh_voter_status<'a>(state: &'a ClusterState, node: &str) -> Option<&'a Held<MemberStatus>> {
+    state
+        .fresh(last_status(state, node))
+        .filter(|status| !status.value.learner)
+}
+
+/// The node's member in the latest list. It has the name that kubeadm was given, which need not be the container's.
+fn find_started_member<'a>(state: &'a ClusterState, node: &str) -> Option<ListedMember<'a>> {
+    let list = state.latest()?;
+    let answering_id = last_status(state, node).map(|status| status.value.id);
+
+    let member = list
+        .value
+        .iter()
+        .filter(|member| member.started())
+        .find(|member| {
+            answering_id == Some(member.id)
+                || member.name == node
+                || state.node_of(member) == Some(node)
+        })?;
+    Some(ListedMember {
+        member,
+        list_seq: list.seq,
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::Truthful;
+    const INVARIANT: Invariant = Invariant::Truthful;
 
     fn joining() -> EventFixture {
         EventFixture::new(2)
-            .looks(1, &[1])
-            .down(2)
-            .kubeadm(2, "join")
-            .adds(1, 2)
+            .lists_voters(1, &[1])
+            .does_not_answer(2)
+            .starts_kubeadm(2, "join")
+            .lists_new_learner(1, 2)
     }
 
     #[test]
-    fn a_join_that_ended_well_must_have_given_a_voter_that_serves() {
+    fn a_successful_join_must_have_given_a_voter_that_serves() {
         let voter = joining()
-            .looks(1, &[1, 2])
-            .looks(2, &[1, 2])
-            .ends(2, Some(0), None)
+            .lists_voters(1, &[1, 2])
+            .lists_voters(2, &[1, 2])
+            .ends_kubeadm(2, Some(0), None)
             .joined(2)
-            .wait(50)
-            .looks(1, &[1, 2]);
+            .wait_ms(50)
+            .lists_voters(1, &[1, 2]);
         assert_eq!(
-            voter.judged(ONE),
+            voter.judge(INVARIANT),
             (
                 Verdict::Pass,
                 "cp-2 joined, and is a voter that serves".into()
             )
         );
         let late = joining()
-            .ends(2, Some(0), None)
+            .ends_kubeadm(2, Some(0), None)
             .joined(2)
-            .wait(9_800)
-            .looks(1, &[1, 2])
-            .looks(2, &[1, 2]);
-        assert_eq!(late.judged(ONE).0, Verdict::Pass);
+            .wait_ms(9_800)
+            .lists_voters(1, &[1, 2])
+            .lists_voters(2, &[1, 2]);
+        assert_eq!(late.verdict(INVARIANT), Verdict::Pass);
         // kubeadm saw a voter, but its process crashes repeatedly
-        let dead = joining().looks(1, &[1, 2]).ends(2, Some(0), None).joined(2);
+        let dead = joining()
+            .lists_voters(1, &[1, 2])
+            .ends_kubeadm(2, Some(0), None)
+            .joined(2);
         assert_eq!(
-            dead.clone().judged(ONE).0,
+            dead.clone().verdict(INVARIANT),
             Verdict::Inconclusive,
             "it may come yet"
         );
-        let (verdict, saw) = dead.wait(10_100).looks(1, &[1, 2]).judged(ONE);
+        let (verdict, actual) = dead
+            .wait_ms(10_100)
+            .lists_voters(1, &[1, 2])
+            .judge(INVARIANT);
         assert_eq!(verdict, Verdict::Fail);
         assert!(
-            saw.ends_with("the list has it as a voter, and its member does not answer as a voter"),
-            "{saw}"
+            actual
+                .ends_with("the list has it as a voter, and its member does not answer as a voter"),
+            "{actual}"
         );
     }
 
+    fn after_failed_join() -> EventFixture {
+        joining()
+            .wait_ms(10)
+            .ends_kubeadm(2, Some(1), Some("etcd-join: x"))
+            .wait_ms(1_100)
+    }
+
     #[test]
-    fn a_failed_join_leaves_what_has_a_name() {
-        let failed = |tale: EventFixture| {
-            tale.wait(10)
-                .ends(2, Some(1), Some("etcd-join: x"))
-                .wait(1_100)
-        };
-        for (tale, what) in [
-            (failed(joining()).looks(1, &[1]), "no member"),
-            (failed(joining()).adds(1, 2), "a learner without a name"),
+    fn a_failed_join_may_leave_anything_but_a_voter_without_a_name() {
+        for (events, residue) in [
+            (after_failed_join().lists_voters(1, &[1]), "no member"),
             (
-                failed(joining()).learners(1, &[2]),
+                after_failed_join().lists_new_learner(1, 2),
                 "a learner without a name",
             ),
-            (failed(joining()).looks(1, &[1, 2]), "a voter"),
+            (
+                after_failed_join().lists_new_learners(1, &[2]),
+                "a learner without a name",
+            ),
+            (after_failed_join().lists_voters(1, &[1, 2]), "a voter"),
         ] {
             assert_eq!(
-                tale.judged(ONE),
+                events.judge(INVARIANT),
                 (
                     Verdict::Pass,
-                    format!("cp-2 failed to join, and left {what}")
+                    format!("cp-2 failed to join, and left {residue}")
                 )
             );
         }
         assert_eq!(
-            failed(joining()).nameless_voter(1, 2).judged(ONE).0,
+            after_failed_join()
+                .lists_nameless_voter(1, 2)
+                .verdict(INVARIANT),
             Verdict::Fail
         );
         assert_eq!(
-            failed(joining()).judged(ONE).0,
+            after_failed_join().verdict(INVARIANT),
             Verdict::NotApplicable,
             "the case ends at once"
         );
         let nobody = EventFixture::new(2)
-            .kubeadm(1, "init")
-            .looks(1, &[1])
-            .judged(ONE);
+            .starts_kubeadm(1, "init")
+            .lists_voters(1, &[1])
+            .judge(INVARIANT);
         assert_eq!(nobody, (Verdict::NotApplicable, "nobody joined".into()));
     }
 }

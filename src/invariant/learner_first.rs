@@ -2,111 +2,132 @@
 
 use std::collections::BTreeMap;
 
-use super::{About, End, Examples, Rule, Shown, View};
+use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, Event, MemberId, Moment};
-use crate::state::Life;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "learner-first",
     wanted: "a member that `kubeadm join` adds is a learner before it votes",
     evidence: "the first list that holds the member",
     tolerance: "the feature gate `EtcdLearnerMode: false` of kubeadm 1.30 and 1.31; a member that was there before the join",
     inconclusive: "a join succeeded, and its member was not seen before it had started and voted",
     origin: "kubernetes/enhancements#3614",
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
-/// What is known of the members that joins have added.
 #[derive(Default)]
 pub(super) struct LearnerFirst {
-    /// Whether the member that a node's running join has added was first seen as a learner, with the event that shows it.
-    added: BTreeMap<String, Option<u64>>,
-    learners: Examples,
-    unobserved: Option<String>,
+    /// How the member was first listed that each running join has added, by node.
+    added_members: BTreeMap<String, FirstListing>,
+    correct_nodes: Examples,
+    /// A node that joined, and whose member was sampled too late or never.
+    unobserved_node: Option<String>,
+}
+
+enum FirstListing {
+    Learner {
+        seq: u64,
+    },
+    /// It may have been a learner between two samples.
+    StartedVoter,
 }
 
 impl Rule for LearnerFirst {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
-        if !view.setup.adds_learners {
-            return None;
-        }
-        if let Some(node) = view.joined_with_member(&entry.event) {
-            self.conclude(node, view);
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+        if !context.setup.adds_learners {
+            return Ok(());
         }
 
-        let Event::Member {
-            id,
-            moment: moment @ (Moment::Announced | Moment::Founded),
-            ..
-        } = &entry.event
-        else {
-            return None;
-        };
-        let life = view.lives.get(id)?;
-        let node = life
-            .node
-            .as_deref()
-            .filter(|node| view.nodes.get(*node).is_some_and(|node| node.joining))?;
-        self.added.insert(
-            node.to_owned(),
-            (*moment == Moment::Announced).then_some(entry.seq),
-        );
-        (*moment == Moment::Founded && life.sight(Moment::Started).is_none())
-            .then(|| added_as_voter(*id, life, node, entry.seq))
+        if let Some(node) = context.node_joined_with_member(&entry.event) {
+            self.conclude_join(node, context);
+        }
+        if let Event::Member { id, moment, .. } = &entry.event {
+            self.record_first_listing(*id, *moment, entry.seq, context)?;
+        }
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        match &self.unobserved {
-            _ if !view.setup.adds_learners => {
-                End::NotApplicable("the feature gate EtcdLearnerMode is off".into())
-            }
-            Some(node) => End::Inconclusive(format!(
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if !context.setup.adds_learners {
+            RuleResult::NotApplicable("the feature gate EtcdLearnerMode is off".into())
+        } else if let Some(node) = &self.unobserved_node {
+            RuleResult::Inconclusive(format!(
                 "the member of {node} was not seen before it had started and voted"
-            )),
-            None if self.learners.is_empty() => view.without_joins(),
-            None => End::Held(self.learners.shown("true of ", ", ")),
+            ))
+        } else if self.correct_nodes.is_empty() {
+            context.result_without_joins()
+        } else {
+            self.correct_nodes.to_result("true of ", ", ")
         }
     }
 }
 
 impl LearnerFirst {
-    /// A node's join has succeeded.
-    fn conclude(&mut self, node: &str, view: &View) {
-        match self.added.remove(node) {
-            Some(Some(seq)) => self.learners.push(node.to_owned(), [seq]),
-            // an earlier join, or the workflow itself, has added the member
-            None if view
-                .moments(node)
-                .is_some_and(|moments| !moments.contains_key(&Moment::Removed)) => {}
-            _ => self.unobserved = Some(node.to_owned()),
+    fn record_first_listing(
+        &mut self,
+        id: MemberId,
+        moment: Moment,
+        seq: u64,
+        context: &RuleContext,
+    ) -> Result<(), Violation> {
+        let Some(member) = context.state.lives.get(&id) else {
+            return Ok(());
+        };
+        let Some(node) = member
+            .node
+            .as_deref()
+            .filter(|node| context.is_joining(node))
+        else {
+            return Ok(());
+        };
+
+        let listing = match moment {
+            Moment::Announced => FirstListing::Learner { seq },
+            Moment::Founded if member.sight(Moment::Started).is_some() => {
+                FirstListing::StartedVoter
+            }
+            Moment::Founded => {
+                let list_seq = member.sight(Moment::Founded).map_or(seq, |first| first.seq);
+                let actual = format!("member {id} of {node} is a voter before it has started");
+                return Err(Violation::new(actual, [list_seq]).on_node(node));
+            }
+            _ => return Ok(()),
+        };
+        self.added_members.insert(node.to_owned(), listing);
+        Ok(())
+    }
+
+    /// Records that a node's join has succeeded.
+    fn conclude_join(&mut self, node: &str, context: &RuleContext) {
+        let has_member = context
+            .state
+            .moments(node)
+            .is_some_and(|moments| !moments.contains_key(&Moment::Removed));
+
+        match self.added_members.remove(node) {
+            Some(FirstListing::Learner { seq }) => self.correct_nodes.push(node.to_owned(), [seq]),
+            // An earlier join, or the workflow itself, has added the member.
+            None if has_member => {}
+            Some(FirstListing::StartedVoter) | None => self.unobserved_node = Some(node.to_owned()),
         }
     }
 }
 
-fn added_as_voter(id: MemberId, life: &Life, node: &str, seq: u64) -> Shown {
-    let first_list = life.sight(Moment::Founded).map_or(seq, |first| first.seq);
-    Shown::new(
-        format!("member {id} of {node} is a voter before it has started"),
-        [first_list],
-    )
-    .on(node)
-}
-
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::{Moment, Verdict};
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
     fn joining() -> EventFixture {
         EventFixture::new(2)
-            .looks(1, &[1])
-            .down(2)
-            .kubeadm(2, "join")
+            .lists_voters(1, &[1])
+            .does_not_answer(2)
+            .starts_kubeadm(2, "join")
     }
 
     fn verdict(events: EventFixture) -> Verdict {
-        events.judged(Invariant::LearnerFirst).0
+        events.verdict(Invariant::LearnerFirst)
     }
 
     #[test]
@@ -114,17 +135,17 @@ mod tests {
         assert_eq!(
             verdict(
                 joining()
-                    .nameless_voter(1, 2)
-                    .nameless_moment(2, Moment::Founded)
+                    .lists_nameless_voter(1, 2)
+                    .reaches_without_name(2, Moment::Founded)
             ),
             Verdict::Fail
         );
         assert_eq!(
             verdict(
                 joining()
-                    .adds(1, 2)
-                    .nameless_moment(2, Moment::Announced)
-                    .looks(1, &[1, 2])
+                    .lists_new_learner(1, 2)
+                    .reaches_without_name(2, Moment::Announced)
+                    .lists_voters(1, &[1, 2])
                     .joined(2)
             ),
             Verdict::Pass
@@ -136,8 +157,8 @@ mod tests {
         assert_eq!(
             verdict(
                 joining()
-                    .looks(1, &[1, 2])
-                    .moment(2, Moment::Founded)
+                    .lists_voters(1, &[1, 2])
+                    .reaches(2, Moment::Founded)
                     .joined(2)
             ),
             Verdict::Inconclusive
@@ -148,12 +169,17 @@ mod tests {
     #[test]
     fn a_voter_that_was_there_before_the_join_is_not_kubeadms() {
         let before = EventFixture::new(2)
-            .looks(1, &[1])
-            .down(2)
-            .nameless_voter(1, 2)
-            .nameless_moment(2, Moment::Founded);
+            .lists_voters(1, &[1])
+            .does_not_answer(2)
+            .lists_nameless_voter(1, 2)
+            .reaches_without_name(2, Moment::Founded);
         assert_eq!(
-            verdict(before.kubeadm(2, "join").looks(1, &[1, 2]).joined(2)),
+            verdict(
+                before
+                    .starts_kubeadm(2, "join")
+                    .lists_voters(1, &[1, 2])
+                    .joined(2)
+            ),
             Verdict::NotApplicable
         );
     }

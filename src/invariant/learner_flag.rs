@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{About, End, Rule, Shown, View};
-use crate::event::{Entry, Event};
+use super::samples::mention_disagreement;
+use super::{About, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Entry, EtcdSample, Event};
+use crate::state::ClusterState;
 use crate::sys::clock::{Stamp, human};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I5 learner-flag",
     wanted: "the member list and the member itself agree within 5s on whether it is a learner",
     evidence: "each member's status, and the list that changed last",
@@ -15,105 +17,137 @@ pub(super) const ABOUT: About = About {
     inconclusive: "no member answered while a list held it",
     origin: "etcd-io/etcd#19557",
     needs_all_samples: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// A new voter answers as a learner until it has applied its promotion.
-const SPREAD: Duration = Duration::from_secs(5);
+const TOLERANCE: Duration = Duration::from_secs(5);
 
-/// Since when each node's member disagrees with the list.
 #[derive(Default)]
 pub(super) struct LearnerFlag {
-    apart: BTreeMap<String, (Stamp, u64, u32)>,
-    longest: Duration,
-    agreed: u64,
-    last: u64,
+    /// The members that currently disagree with the list, by node.
+    disagreements: BTreeMap<String, Disagreement>,
+    longest_disagreement: Duration,
+    agreement_count: u64,
+    last_agreement_seq: u64,
+}
+
+struct Disagreement {
+    since: Stamp,
+    samples: u32,
+}
+
+/// Whether a member is a learner, according to itself and to the latest list.
+struct LearnerFlags {
+    in_status: bool,
+    in_list: bool,
+    list_seq: u64,
+}
+
+impl LearnerFlags {
+    /// `None` if the member has not answered, or the list does not contain it.
+    fn read(sample: &EtcdSample, state: &ClusterState) -> Option<Self> {
+        let status = sample.status.as_ref()?;
+        let list = state.latest()?;
+        let member = list.value.iter().find(|member| member.id == status.id)?;
+        Some(Self {
+            in_status: status.learner,
+            in_list: member.learner,
+            list_seq: list.seq,
+        })
+    }
 }
 
 impl Rule for LearnerFlag {
-    fn apply(&mut self, told: &Entry, view: &View) -> Option<Shown> {
-        let Event::Etcd { node, sample } = &told.event else {
-            return None;
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+        let Event::Etcd { node, sample } = &entry.event else {
+            return Ok(());
         };
-        let entry = sample.status.as_ref().and_then(|status| {
-            let list = view.latest()?;
-            Some((
-                status,
-                list.value.iter().find(|member| member.id == status.id)?,
-                list.seq,
-            ))
-        });
-        let Some((status, member, list)) = entry else {
-            self.apart.remove(node);
-            return None;
+        let Some(flags) = LearnerFlags::read(sample, context.state) else {
+            self.disagreements.remove(node);
+            return Ok(());
         };
-        if status.learner == member.learner {
-            self.agreed += 1;
-            self.last = told.seq;
-            self.apart.remove(node);
-            return None;
+
+        if flags.in_status == flags.in_list {
+            self.agreement_count += 1;
+            self.last_agreement_seq = entry.seq;
+            self.disagreements.remove(node);
+            return Ok(());
         }
-        let (since, _, samples) =
-            self.apart
-                .entry(node.clone())
-                .or_insert((sample.seen, told.seq, 0));
-        *samples += 1;
-        let age = sample.seen.since(*since);
-        self.longest = self.longest.max(age);
-        let word = |learner| if learner { "a learner" } else { "a voter" };
-        (age >= view.extended(SPREAD) && *samples > 1 && view.is_quiet(view.extended(SPREAD))).then(
-            || {
-                let saw = format!(
-                    "for {} {node} reports that it is {}, but the list says {}",
-                    human(age),
-                    word(status.learner),
-                    word(member.learner)
-                );
-                Shown::new(saw, [told.seq, list])
-            },
-        )
+
+        let disagreement = self
+            .disagreements
+            .entry(node.clone())
+            .or_insert(Disagreement {
+                since: sample.seen,
+                samples: 0,
+            });
+        disagreement.samples += 1;
+        let lasted = sample.seen.since(disagreement.since);
+        self.longest_disagreement = self.longest_disagreement.max(lasted);
+
+        let tolerance = context.state.extended(TOLERANCE);
+        if lasted >= tolerance && disagreement.samples > 1 && context.state.is_quiet(tolerance) {
+            let actual = format!(
+                "for {} {node} reports that it is {}, but the list says {}",
+                human(lasted),
+                describe_role(flags.in_status),
+                describe_role(flags.in_list)
+            );
+            return Err(Violation::new(actual, [entry.seq, flags.list_seq]));
+        }
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        if self.agreed == 0 {
-            return view.without_answers("no member answered while a list held it");
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if self.agreement_count == 0 {
+            return context.result_without_answers("no member answered while a list held it");
         }
-        let apart = if self.longest.is_zero() {
-            String::new()
-        } else {
-            format!(", apart for {} at the longest", human(self.longest))
-        };
-        End::Held(Shown::new(
-            format!("agreed {} times{apart}", self.agreed),
-            [self.last],
-        ))
+
+        let agreements = format!("agreed {} times", self.agreement_count);
+        let actual = mention_disagreement(agreements, self.longest_disagreement);
+        RuleResult::held(actual, [self.last_agreement_seq])
     }
+}
+
+fn describe_role(is_learner: bool) -> &'static str {
+    if is_learner { "a learner" } else { "a voter" }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::LearnerFlag;
+    const INVARIANT: Invariant = Invariant::LearnerFlag;
 
     #[test]
-    fn a_voter_that_stays_a_learner_to_itself_breaks_it_and_one_that_is_late_does_not() {
-        let mut tale = EventFixture::of_three();
+    fn a_voter_may_answer_as_a_learner_only_for_a_while() {
+        let mut events = EventFixture::three_voters();
         for _ in 0..5 {
-            tale = tale.looks(1, &[1, 2, 3]).learns(3).wait(980);
+            events = events
+                .lists_voters(1, &[1, 2, 3])
+                .answers_as_learner(3)
+                .wait_ms(980);
         }
-        let late = tale.clone().looks(3, &[1, 2, 3]).looks(1, &[1, 2, 3]);
-        let (verdict, saw) = late.judged(ONE);
+        let late = events
+            .clone()
+            .lists_voters(3, &[1, 2, 3])
+            .lists_voters(1, &[1, 2, 3]);
+        let (verdict, actual) = late.judge(INVARIANT);
         assert_eq!(
-            (verdict, saw.ends_with("apart for 3.9s at the longest")),
+            (verdict, actual.ends_with("apart for 3.9s at the longest")),
             (Verdict::Pass, true),
-            "{saw}"
+            "{actual}"
         );
-        let (verdict, saw) = tale.looks(1, &[1, 2, 3]).wait(200).learns(3).judged(ONE);
+        let (verdict, actual) = events
+            .lists_voters(1, &[1, 2, 3])
+            .wait_ms(200)
+            .answers_as_learner(3)
+            .judge(INVARIANT);
         assert_eq!(
-            (verdict, saw.as_str()),
+            (verdict, actual.as_str()),
             (
                 Verdict::Fail,
                 "for 5.1s cp-3 reports that it is a learner, but the list says a voter"

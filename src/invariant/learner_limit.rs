@@ -2,126 +2,145 @@
 
 use std::collections::BTreeMap;
 
-use super::{About, End, Examples, Rule, Shown, View, names};
-use crate::event::{Entry, Event, MemberId, Moment};
+use super::samples::describe_list;
+use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Entry, EtcdSample, Event, MemberId, Moment};
 use crate::sys::clock::{Stamp, human};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I4 learner-limit",
     wanted: "never more learners than etcd's `max-learners` (default: 1)",
     evidence: "each voter's list",
     inconclusive: "no voter returned a list",
     origin: "etcd enforces it; the evidence shows how long each learner held the slot",
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
-/// Who held the learner slot, and for how long.
 #[derive(Default)]
 pub(super) struct LearnerLimit {
-    looked: bool,
-    open: BTreeMap<MemberId, Stamp>,
-    held: Examples,
+    has_list: bool,
+    learner_since: BTreeMap<MemberId, Stamp>,
+    /// Who held the learner slot, and for how long.
+    slot_holders: Examples,
 }
 
 impl Rule for LearnerLimit {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
         match &entry.event {
             Event::Member {
                 id,
                 moment: Moment::Announced,
-                seen,
+                seen: time,
                 ..
             } => {
-                self.open.insert(*id, *seen);
+                self.learner_since.insert(*id, *time);
             }
             Event::Member {
                 id,
                 name,
                 moment: Moment::Promoted | Moment::Removed,
-                seen,
+                seen: time,
+            } => self.release_slot(*id, name, *time, entry.seq),
+            Event::Etcd {
+                node,
+                sample:
+                    EtcdSample {
+                        members: Some(members),
+                        ..
+                    },
             } => {
-                let since = self.open.remove(id)?;
-                let who = if name.is_empty() {
-                    format!("member {id}")
-                } else {
-                    name.clone()
-                };
-                self.held
-                    .push(format!("{who} {}", human(seen.since(since))), [entry.seq]);
-            }
-            Event::Etcd { node, sample } => {
-                let list = sample.members.as_ref()?;
-                self.looked = true;
-                let learners = list.iter().filter(|member| member.learner).count();
-                if learners > view.setup.max_learners {
-                    return Some(Shown::new(
-                        format!("{learners} learners in the list of {node}: {}", names(list)),
-                        [entry.seq],
-                    ));
+                self.has_list = true;
+
+                let learners = members.iter().filter(|member| member.learner).count();
+                if learners > context.setup.max_learners {
+                    let actual = format!(
+                        "{learners} learners in the list of {node}: {}",
+                        describe_list(members)
+                    );
+                    return Err(Violation::new(actual, [entry.seq]));
                 }
             }
             _ => {}
         }
-        None
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        if !self.looked {
-            return view.without_answers("no voter returned a list");
-        }
-        End::Held(if self.held.is_empty() {
-            Shown::new("nobody learned", [])
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if !self.has_list {
+            context.result_without_answers("no voter returned a list")
+        } else if self.slot_holders.is_empty() {
+            RuleResult::held("nobody learned", [])
         } else {
-            self.held.shown("the slot was held by ", ", ")
-        })
+            self.slot_holders.to_result("the slot was held by ", ", ")
+        }
+    }
+}
+
+impl LearnerLimit {
+    fn release_slot(&mut self, id: MemberId, name: &str, time: Stamp, seq: u64) {
+        let Some(since) = self.learner_since.remove(&id) else {
+            return;
+        };
+
+        let held_for = human(time.since(since));
+        let description = if name.is_empty() {
+            format!("member {id} {held_for}")
+        } else {
+            format!("{name} {held_for}")
+        };
+        self.slot_holders.push(description, [seq]);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::{Moment, Verdict};
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::LearnerLimit;
+    const INVARIANT: Invariant = Invariant::LearnerLimit;
 
     #[test]
     fn two_learners_break_it_and_one_after_the_other_does_not() {
-        let one = EventFixture::new(3)
-            .adds(1, 2)
-            .moment(2, Moment::Announced)
-            .wait(3_000)
-            .looks(1, &[1, 2])
-            .moment(2, Moment::Promoted);
-        let (verdict, saw) = one
+        let promoted = EventFixture::new(3)
+            .lists_new_learner(1, 2)
+            .reaches(2, Moment::Announced)
+            .wait_ms(3_000)
+            .lists_voters(1, &[1, 2])
+            .reaches(2, Moment::Promoted);
+        let (verdict, actual) = promoted
             .clone()
-            .adds(1, 3)
-            .moment(3, Moment::Announced)
-            .judged(ONE);
+            .lists_new_learner(1, 3)
+            .reaches(3, Moment::Announced)
+            .judge(INVARIANT);
         assert_eq!(
-            (verdict, saw.as_str()),
+            (verdict, actual.as_str()),
             (Verdict::Pass, "the slot was held by cp-2 3.0s")
         );
-        let (verdict, saw) = one.learners(1, &[2, 3]).judged(ONE);
+        let (verdict, actual) = promoted.lists_new_learners(1, &[2, 3]).judge(INVARIANT);
         assert_eq!(
-            (verdict, saw.as_str()),
+            (verdict, actual.as_str()),
             (
                 Verdict::Fail,
                 "2 learners in the list of cp-1: cp-1, 2 (learner), 3 (learner)"
             )
         );
         assert_eq!(
-            EventFixture::new(1).initialized().judged(ONE).0,
+            EventFixture::new(1).initialized().verdict(INVARIANT),
             Verdict::Inconclusive
         );
-        let two = || EventFixture::new(4).learners(1, &[2, 3]);
+
+        let two_learners = EventFixture::new(4).lists_new_learners(1, &[2, 3]);
         assert_eq!(
-            two().judged_with(ONE, 2).0,
+            two_learners.clone().judge_with_max_learners(INVARIANT, 2).0,
             Verdict::Pass,
-            "etcd's own limit is another"
+            "etcd is configured for two"
         );
         assert_eq!(
-            two().learners(1, &[2, 3, 4]).judged_with(ONE, 2).0,
+            two_learners
+                .lists_new_learners(1, &[2, 3, 4])
+                .judge_with_max_learners(INVARIANT, 2)
+                .0,
             Verdict::Fail
         );
     }

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use super::{About, End, ONE_VOTER, Rule, Shown, View, names};
-use crate::event::{Entry, Event, Member, MemberStatus};
-use crate::state::Held;
+use super::samples::{contains_voter, describe_list, mention_disagreement};
+use super::{About, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Entry, Event, Member, MemberId};
+use crate::state::{ClusterState, Held};
 use crate::sys::clock::human;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I2 same-list",
     wanted: "all voters hold the same member list within 3s of a change",
     evidence: "each voter's own list: IDs, names, peer URLs, learner flags",
@@ -15,184 +16,210 @@ pub(super) const ABOUT: About = About {
     inconclusive: "a control plane joined, but no two voters returned their lists",
     origin: "etcd-io/etcd#19557, #20995",
     needs_all_samples: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// A change reaches a member with its next log entries, which took more than a second on a busy machine. After this time, at least two
 /// samples of each list confirm the difference.
-const SPREAD: Duration = Duration::from_secs(3);
+const TOLERANCE: Duration = Duration::from_secs(3);
 /// Additional time after a fault or an outage of a member.
-const SETTLE: Duration = Duration::from_secs(5);
+const SETTLE_TIME: Duration = Duration::from_secs(5);
 
-/// How long lists differed.
 #[derive(Default)]
-pub(super) struct SameList {
-    compared: u64,
-    most: usize,
-    longest: Duration,
-    last: Vec<u64>,
+pub(super) struct MemberListsAgree {
+    agreement_count: u64,
+    last_agreement_evidence: Vec<u64>,
+    longest_disagreement: Duration,
+    max_answering_voters: usize,
     /// Whether a join has succeeded, so that there were two voters to ask.
     has_second_voter: bool,
 }
 
-type Voter<'a> = (&'a str, &'a Held<Vec<Member>>, &'a Held<MemberStatus>);
+/// A voter that answers, with its member list.
+struct Voter<'a> {
+    node: &'a str,
+    id: MemberId,
+    list: &'a Held<Vec<Member>>,
+}
 
-impl Rule for SameList {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
-        self.has_second_voter |= view.joined_with_member(&entry.event).is_some();
+impl Rule for MemberListsAgree {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+        if context.node_joined_with_member(&entry.event).is_some() {
+            self.has_second_voter = true;
+        }
         let Event::Etcd { node, .. } = &entry.event else {
-            return None;
+            return Ok(());
         };
-        let voters: Vec<Voter<'_>> = view.voters().collect();
-        let one = voters.iter().find(|(name, ..)| name == node)?;
-        self.most = self.most.max(voters.len());
-        for other in voters
-            .iter()
-            .filter(|other| other.0 != one.0 && know_each_other(one, other))
-        {
-            let (a, b) = (one.1, other.1);
-            if a.value == b.value {
-                self.compared += 1;
-                self.last = vec![a.seq, b.seq];
-                continue;
-            }
-            // only the time in which both lists were observed
-            let apart = a.last.min(b.last).since(a.since.max(b.since));
-            self.longest = self.longest.max(apart);
-            if apart >= view.extended(SPREAD)
-                && a.samples > 1
-                && b.samples > 1
-                && view.is_quiet(view.extended(SETTLE))
-            {
-                let saw = format!(
-                    "for {}, the list of {} was {}, and that of {} was {}",
-                    human(apart),
-                    one.0,
-                    names(&a.value),
-                    other.0,
-                    names(&b.value)
-                );
-                return Some(Shown::new(saw, [a.seq, b.seq]));
+
+        let voters = answering_voters(context.state);
+        let Some(sampled) = voters.iter().find(|voter| voter.node == node) else {
+            return Ok(());
+        };
+        self.max_answering_voters = self.max_answering_voters.max(voters.len());
+
+        for other in &voters {
+            if other.node != sampled.node && list_each_other(sampled, other) {
+                self.compare_lists(sampled, other, context.state)?;
             }
         }
-        None
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        if self.compared == 0 {
-            return match view.most_voters {
-                _ if self.has_second_voter => {
-                    End::Inconclusive("no two voters returned their lists".into())
-                }
-                0 => view.without_answers("no voter returned a list"),
-                1 => End::NotApplicable(ONE_VOTER.into()),
-                _ => End::NotApplicable("there were never two working voters".into()),
-            };
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if self.agreement_count > 0 {
+            let agreements = format!(
+                "the same list {} times, on up to {} voters",
+                self.agreement_count, self.max_answering_voters
+            );
+            let actual = mention_disagreement(agreements, self.longest_disagreement);
+            return RuleResult::held(actual, self.last_agreement_evidence.clone());
         }
-        let apart = if self.longest.is_zero() {
-            String::new()
-        } else {
-            format!(", apart for {} at the longest", human(self.longest))
-        };
-        End::Held(Shown::new(
-            format!(
-                "the same list {} times, on up to {} voters{apart}",
-                self.compared, self.most
-            ),
-            self.last.clone(),
-        ))
+        if self.has_second_voter {
+            return RuleResult::Inconclusive("no two voters returned their lists".into());
+        }
+
+        match context.state.most_voters {
+            0 => context.result_without_answers("no voter returned a list"),
+            1 => RuleResult::NotApplicable(ONE_VOTER.into()),
+            _ => RuleResult::NotApplicable("there were never two working voters".into()),
+        }
     }
 }
 
+impl MemberListsAgree {
+    fn compare_lists(
+        &mut self,
+        first: &Voter<'_>,
+        second: &Voter<'_>,
+        state: &ClusterState,
+    ) -> Result<(), Violation> {
+        let evidence = vec![first.list.seq, second.list.seq];
+        if first.list.value == second.list.value {
+            self.agreement_count += 1;
+            self.last_agreement_evidence = evidence;
+            return Ok(());
+        }
+
+        // Only the time counts in which both lists were observed.
+        let both_since = first.list.since.max(second.list.since);
+        let both_until = first.list.last.min(second.list.last);
+        let lasted = both_until.since(both_since);
+        self.longest_disagreement = self.longest_disagreement.max(lasted);
+
+        let is_confirmed = first.list.samples > 1 && second.list.samples > 1;
+        if lasted >= state.extended(TOLERANCE)
+            && is_confirmed
+            && state.is_quiet(state.extended(SETTLE_TIME))
+        {
+            let actual = format!(
+                "for {}, the list of {} was {}, and that of {} was {}",
+                human(lasted),
+                first.node,
+                describe_list(&first.list.value),
+                second.node,
+                describe_list(&second.list.value)
+            );
+            return Err(Violation::new(actual, evidence));
+        }
+        Ok(())
+    }
+}
+
+fn answering_voters(state: &ClusterState) -> Vec<Voter<'_>> {
+    state
+        .voters()
+        .map(|(node, list, status)| Voter {
+            node,
+            id: status.value.id,
+            list,
+        })
+        .collect()
+}
+
 /// A removed member may not know that it was removed, and the others' lists no longer concern it.
-fn know_each_other(a: &Voter<'_>, b: &Voter<'_>) -> bool {
-    let holds = |a: &Voter<'_>, b: &Voter<'_>| {
-        a.1.value
-            .iter()
-            .any(|member| member.id == b.2.value.id && !member.learner)
-    };
-    holds(a, b) && holds(b, a)
+fn list_each_other(first: &Voter<'_>, second: &Voter<'_>) -> bool {
+    contains_voter(&first.list.value, second.id) && contains_voter(&second.list.value, first.id)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::{FaultMoment, Verdict};
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::SameList;
+    const INVARIANT: Invariant = Invariant::SameList;
+
+    /// The second voter's list lacks the third one.
+    fn second_list_differs(events: EventFixture) -> EventFixture {
+        events
+            .lists_voters(1, &[1, 2, 3])
+            .lists_voters(2, &[1, 2])
+            .lists_voters(3, &[1, 2, 3])
+    }
 
     #[test]
-    fn a_list_that_stays_another_breaks_it() {
-        let mut tale = EventFixture::of_three();
-        for _ in 0..5 {
-            tale = tale
-                .wait(1_000)
-                .looks(1, &[1, 2, 3])
-                .looks(2, &[1, 2])
-                .looks(3, &[1, 2, 3]);
-        }
-        let (verdict, saw) = tale.judged(ONE);
+    fn a_list_that_stays_different_breaks_it() {
+        let events = EventFixture::three_voters().each_second(5, second_list_differs);
+
+        let (verdict, actual) = events.judge(INVARIANT);
         assert_eq!(verdict, Verdict::Fail);
         assert_eq!(
-            saw,
+            actual,
             "for 3.0s, the list of cp-2 was cp-1, cp-2, and that of cp-1 was cp-1, cp-2, cp-3"
         );
     }
 
     #[test]
-    fn a_list_that_is_late_and_a_removed_member_that_still_speaks_do_not() {
-        let mut late = EventFixture::of_three();
+    fn a_list_may_be_late() {
+        let mut late = EventFixture::three_voters();
         for _ in 0..3 {
-            late = late.wait(900).looks(1, &[1, 2]).looks(2, &[1, 2, 3]);
+            late = late
+                .wait_ms(900)
+                .lists_voters(1, &[1, 2])
+                .lists_voters(2, &[1, 2, 3]);
         }
-        let late = late.wait(100).looks(2, &[1, 2]);
-        let (verdict, saw) = late.judged(ONE);
+        let late = late.wait_ms(100).lists_voters(2, &[1, 2]);
+        let (verdict, actual) = late.judge(INVARIANT);
         assert_eq!(
-            (verdict, saw.contains("apart for 1.8s")),
+            (verdict, actual.contains("apart for 1.8s")),
             (Verdict::Pass, true),
-            "{saw}"
+            "{actual}"
         );
-        let mut removed = EventFixture::of_three();
-        for _ in 0..6 {
-            removed = removed
-                .wait(1_000)
-                .looks(1, &[1, 2])
-                .looks(2, &[1, 2])
-                .looks(3, &[1, 2, 3]);
-        }
-        assert_eq!(removed.judged(ONE).0, Verdict::Pass);
-        let apart = |mut tale: EventFixture, rounds| {
-            for _ in 0..rounds {
-                tale = tale
-                    .wait(1_000)
-                    .looks(1, &[1, 2, 3])
-                    .looks(2, &[1, 2])
-                    .looks(3, &[1, 2, 3]);
-            }
-            tale
-        };
-        let cut = apart(
-            EventFixture::of_three().fault(FaultMoment::Injected {
+    }
+
+    #[test]
+    fn the_list_of_a_removed_member_does_not_count() {
+        let removed = EventFixture::three_voters().each_second(6, |events| {
+            events
+                .lists_voters(1, &[1, 2])
+                .lists_voters(2, &[1, 2])
+                .lists_voters(3, &[1, 2, 3])
+        });
+        assert_eq!(removed.verdict(INVARIANT), Verdict::Pass);
+    }
+
+    #[test]
+    fn lists_may_differ_during_a_fault_and_shortly_after_it() {
+        let healed = EventFixture::three_voters()
+            .fault(FaultMoment::Injected {
                 proof: "12 packets".into(),
-            }),
-            20,
-        )
-        .fault(FaultMoment::Healed);
-        assert_eq!(
-            apart(cut.clone(), 4).looks(2, &[1, 2, 3]).judged(ONE).0,
-            Verdict::Pass,
-            "who is cut off hears of no change"
-        );
-        assert_eq!(
-            apart(cut, 6).judged(ONE).0,
-            Verdict::Fail,
-            "it had its time"
-        );
-        assert_eq!(
-            EventFixture::new(1).looks(1, &[1]).judged(ONE).0,
-            Verdict::NotApplicable,
-            "one voter alone"
-        );
+            })
+            .each_second(20, second_list_differs)
+            .fault(FaultMoment::Healed);
+
+        let caught_up = healed
+            .clone()
+            .each_second(4, second_list_differs)
+            .lists_voters(2, &[1, 2, 3]);
+        assert_eq!(caught_up.verdict(INVARIANT), Verdict::Pass);
+
+        let still_different = healed.each_second(6, second_list_differs);
+        assert_eq!(still_different.verdict(INVARIANT), Verdict::Fail);
+    }
+
+    #[test]
+    fn is_not_applicable_to_a_single_voter() {
+        let events = EventFixture::new(1).lists_voters(1, &[1]);
+        assert_eq!(events.verdict(INVARIANT), Verdict::NotApplicable);
     }
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{About, End, Rule, Shown, View};
+use super::{About, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, Event, Member, MemberId};
+use crate::state::ClusterState;
 use crate::sys::clock::{Stamp, human};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I3 started",
     wanted: "every member has a name 10s after its join has ended",
     evidence: "the list that changed last; a peer URL shows which node a member belongs to",
@@ -15,126 +16,175 @@ pub(super) const ABOUT: About = About {
     inconclusive: "no voter returned a list",
     origin: "kubernetes-sigs/cluster-api#13221, kubernetes/kubeadm#3269",
     known_with_join: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// The kubelet may still be starting the container when kubeadm has ended, which takes seconds.
-const WITHIN: Duration = Duration::from_secs(10);
+const START_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Members without a name, since when, and the first event that shows it.
 #[derive(Default)]
-pub(super) struct Started {
-    nameless: BTreeMap<MemberId, (Stamp, u64)>,
-    most: usize,
-    last: Option<u64>,
+pub(super) struct MembersStart {
+    nameless_members: BTreeMap<MemberId, FirstListed>,
+    max_members: usize,
+    last_list_seq: Option<u64>,
 }
 
-impl Rule for Started {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
+#[derive(Clone, Copy)]
+struct FirstListed {
+    time: Stamp,
+    seq: u64,
+}
+
+/// The attempt to start a member.
+struct StartAttempt {
+    /// The member's node, or its peer URLs if that is unknown.
+    owner: String,
+    /// Whether the member need not have started yet.
+    is_pending: bool,
+    /// When its join ended. Without Kubernetes, when its process was started.
+    ended: Option<Stamp>,
+}
+
+impl StartAttempt {
+    fn of_member(member: &Member, state: &ClusterState) -> Self {
+        let node = state
+            .node_of(member)
+            .and_then(|name| state.nodes.get_key_value(name));
+
+        match node {
+            Some((name, node)) if state.has_kubeadm => Self {
+                owner: name.clone(),
+                is_pending: node.joining,
+                ended: node.joined,
+            },
+            Some((name, node)) => Self {
+                owner: name.clone(),
+                is_pending: node.etcd_runs.is_none(),
+                ended: node.etcd_runs,
+            },
+            // Any join may have added it.
+            None => Self {
+                owner: member.peer_urls.join(" "),
+                is_pending: state.nodes.values().any(|node| node.joining),
+                ended: state.nodes.values().filter_map(|node| node.joined).max(),
+            },
+        }
+    }
+}
+
+impl Rule for MembersStart {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
         let Event::Etcd { sample, .. } = &entry.event else {
-            return None;
+            return Ok(());
         };
-        let list = view.latest().filter(|_| sample.members.is_some())?;
-        self.most = self.most.max(list.value.len());
-        self.last = Some(list.seq);
-        self.nameless.retain(|id, _| {
-            list.value
-                .iter()
-                .any(|member| member.id == *id && !member.started())
-        });
-        for member in list.value.iter().filter(|member| !member.started()) {
-            let (first, seq) = *self
-                .nameless
-                .entry(member.id)
-                .or_insert((sample.seen, entry.seq));
-            let (who, waits, since) = clock(member, first, view);
-            let age = sample.seen.since(since);
-            if !waits && age >= view.extended(WITHIN) {
-                let saw = format!(
-                    "member {} of {who} is without a name, and no join of it has run for {}",
-                    member.id,
-                    human(age)
-                );
-                return Some(Shown::new(saw, [seq, entry.seq]).on(&who));
-            }
+        let (Some(_), Some(list)) = (&sample.members, context.state.latest()) else {
+            return Ok(());
+        };
+        self.max_members = self.max_members.max(list.value.len());
+        self.last_list_seq = Some(list.seq);
+
+        let nameless: Vec<&Member> = list
+            .value
+            .iter()
+            .filter(|member| !member.started())
+            .collect();
+        self.nameless_members
+            .retain(|id, _| nameless.iter().any(|member| member.id == *id));
+
+        for member in nameless {
+            self.check_nameless_member(member, sample.seen, entry.seq, context.state)?;
         }
-        None
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        match (self.last, self.nameless.iter().next()) {
-            (None, _) => view.without_answers("no voter returned a list"),
-            (Some(_), Some((id, _))) => End::NotApplicable(format!(
-                "member {id} had no name at the end, but for less than {}",
-                human(view.extended(WITHIN))
-            )),
-            (Some(last), None) => End::Held(Shown::new(
-                format!("all of up to {} members have names", self.most),
-                [last],
-            )),
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        let Some(last_list_seq) = self.last_list_seq else {
+            return context.result_without_answers("no voter returned a list");
+        };
+
+        if let Some(id) = self.nameless_members.keys().next() {
+            let timeout = human(context.state.extended(START_TIMEOUT));
+            return RuleResult::NotApplicable(format!(
+                "member {id} had no name at the end, but for less than {timeout}"
+            ));
         }
+
+        let actual = format!("all of up to {} members have names", self.max_members);
+        RuleResult::held(actual, [last_list_seq])
     }
 }
 
-/// The member's node, whether its join is still running, and when it ended.
-fn clock(member: &Member, first: Stamp, view: &View) -> (String, bool, Stamp) {
-    let later = |joined: Option<Stamp>| joined.map_or(first, |joined| joined.max(first));
-    if let Some((name, node)) = view
-        .node_of(member)
-        .and_then(|name| Some((name, view.nodes.get(name)?)))
-    {
-        if !view.has_kubeadm {
-            return (
-                name.to_owned(),
-                node.etcd_runs.is_none(),
-                later(node.etcd_runs),
-            );
+impl MembersStart {
+    fn check_nameless_member(
+        &mut self,
+        member: &Member,
+        now: Stamp,
+        seq: u64,
+        state: &ClusterState,
+    ) -> Result<(), Violation> {
+        let first_listed = *self
+            .nameless_members
+            .entry(member.id)
+            .or_insert(FirstListed { time: now, seq });
+        let attempt = StartAttempt::of_member(member, state);
+
+        let waiting_since = match attempt.ended {
+            Some(ended) => ended.max(first_listed.time),
+            None => first_listed.time,
+        };
+        let waited = now.since(waiting_since);
+        if attempt.is_pending || waited < state.extended(START_TIMEOUT) {
+            return Ok(());
         }
-        return (name.to_owned(), node.joining, later(node.joined));
+
+        let actual = format!(
+            "member {} of {} is without a name, and no join of it has run for {}",
+            member.id,
+            attempt.owner,
+            human(waited)
+        );
+        Err(Violation::new(actual, [first_listed.seq, seq]).on_node(&attempt.owner))
     }
-    let joined = view.nodes.values().filter_map(|node| node.joined).max();
-    (
-        member.peer_urls.join(" "),
-        view.nodes.values().any(|node| node.joining),
-        later(joined),
-    )
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::Started;
+    const INVARIANT: Invariant = Invariant::Started;
 
     fn joining() -> EventFixture {
         EventFixture::new(2)
-            .looks(1, &[1])
-            .kubeadm(2, "join")
-            .adds(1, 2)
+            .lists_voters(1, &[1])
+            .starts_kubeadm(2, "join")
+            .lists_new_learner(1, 2)
     }
 
     #[test]
     fn a_member_that_never_starts_breaks_it_after_its_join() {
-        let tale = joining().wait(60_000).adds(1, 2);
+        let events = joining().wait_ms(60_000).lists_new_learner(1, 2);
         assert_eq!(
-            tale.clone().judged(ONE).0,
+            events.clone().verdict(INVARIANT),
             Verdict::NotApplicable,
             "its join goes on"
         );
-        let tale = tale
-            .ends(2, Some(1), Some("etcd-join: timed out"))
-            .wait(9_000)
-            .adds(1, 2);
+        let events = events
+            .ends_kubeadm(2, Some(1), Some("etcd-join: timed out"))
+            .wait_ms(9_000)
+            .lists_new_learner(1, 2);
         assert_eq!(
-            tale.clone().judged(ONE).0,
+            events.clone().verdict(INVARIANT),
             Verdict::NotApplicable,
             "there is time yet"
         );
-        let (verdict, saw) = tale.wait(1_500).adds(1, 2).judged(ONE);
+        let (verdict, actual) = events
+            .wait_ms(1_500)
+            .lists_new_learner(1, 2)
+            .judge(INVARIANT);
         assert_eq!(
-            (verdict, saw.as_str()),
+            (verdict, actual.as_str()),
             (
                 Verdict::Fail,
                 "member 2 of cp-2 is without a name, and no join of it has run for 10.5s"
@@ -144,63 +194,65 @@ mod tests {
 
     #[test]
     fn on_a_slow_machine_it_has_more_time() {
-        let late = |patience| {
-            joining()
-                .ends(2, Some(0), None)
-                .wait(19_000)
-                .adds(1, 2)
-                .looks(1, &[1, 2])
-                .patient(patience)
-        };
+        let late = joining()
+            .ends_kubeadm(2, Some(0), None)
+            .wait_ms(19_000)
+            .lists_new_learner(1, 2)
+            .lists_voters(1, &[1, 2]);
+
         assert_eq!(
-            (late(1).judged(ONE).0, late(2).judged(ONE).0),
-            (Verdict::Fail, Verdict::Pass)
+            late.clone().with_patience(1).verdict(INVARIANT),
+            Verdict::Fail
         );
+        assert_eq!(late.with_patience(2).verdict(INVARIANT), Verdict::Pass);
     }
 
     #[test]
-    fn in_an_etcd_alone_the_clock_begins_with_the_process() {
-        let added = || {
-            EventFixture::new(2)
-                .looks(1, &[1])
-                .adds(1, 2)
-                .wait(60_000)
-                .adds(1, 2)
-        };
+    fn without_kubernetes_the_time_counts_from_the_start_of_the_process() {
+        let added = EventFixture::new(2)
+            .lists_voters(1, &[1])
+            .lists_new_learner(1, 2)
+            .wait_ms(60_000)
+            .lists_new_learner(1, 2);
         assert_eq!(
-            added().judged(ONE).0,
+            added.clone().verdict(INVARIANT),
             Verdict::NotApplicable,
             "the workflow has not started it yet"
         );
-        let runs = added().runs(2).wait(9_000).adds(1, 2);
+        let runs = added.starts_etcd(2).wait_ms(9_000).lists_new_learner(1, 2);
         assert_eq!(
-            runs.clone().judged(ONE).0,
+            runs.clone().verdict(INVARIANT),
             Verdict::NotApplicable,
             "there is time yet"
         );
-        assert_eq!(runs.wait(1_500).adds(1, 2).judged(ONE).0, Verdict::Fail);
+        assert_eq!(
+            runs.wait_ms(1_500)
+                .lists_new_learner(1, 2)
+                .verdict(INVARIANT),
+            Verdict::Fail
+        );
     }
 
     #[test]
-    fn one_that_starts_late_or_is_removed_does_not() {
+    fn a_member_may_start_late_or_be_removed() {
         let late = joining()
-            .ends(2, Some(0), None)
-            .wait(9_900)
-            .adds(1, 2)
-            .wait(50)
-            .looks(1, &[1, 2])
-            .wait(20_000)
-            .looks(1, &[1, 2]);
-        assert_eq!(late.judged(ONE).0, Verdict::Pass);
+            .ends_kubeadm(2, Some(0), None)
+            .wait_ms(9_900)
+            .lists_new_learner(1, 2)
+            .wait_ms(50)
+            .lists_voters(1, &[1, 2])
+            .wait_ms(20_000)
+            .lists_voters(1, &[1, 2]);
+        assert_eq!(late.verdict(INVARIANT), Verdict::Pass);
         let removed = joining()
-            .ends(2, Some(1), None)
-            .wait(9_900)
-            .looks(1, &[1])
-            .wait(9_900)
-            .looks(1, &[1]);
-        assert_eq!(removed.judged(ONE).0, Verdict::Pass);
+            .ends_kubeadm(2, Some(1), None)
+            .wait_ms(9_900)
+            .lists_voters(1, &[1])
+            .wait_ms(9_900)
+            .lists_voters(1, &[1]);
+        assert_eq!(removed.verdict(INVARIANT), Verdict::Pass);
         assert_eq!(
-            EventFixture::new(1).initialized().judged(ONE).0,
+            EventFixture::new(1).initialized().verdict(INVARIANT),
             Verdict::Inconclusive
         );
     }

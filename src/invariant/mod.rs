@@ -3,6 +3,7 @@
 mod after_join;
 mod checker;
 mod comparison;
+mod context;
 mod data_equal;
 mod endpoints;
 mod error_cause;
@@ -23,6 +24,7 @@ mod one_cluster;
 mod one_leader;
 mod promoted;
 mod reachable;
+mod result;
 mod rule;
 mod same_certificates;
 mod same_files;
@@ -30,6 +32,7 @@ mod same_kubeconfigs;
 mod same_kubelet;
 mod same_labels;
 mod same_manifests;
+mod samples;
 mod serves_writes;
 mod settings;
 mod stable_leader;
@@ -37,39 +40,42 @@ mod task_timeouts;
 mod write_gap;
 
 pub use checker::{Invariance, InvariantVerdict};
-pub use rule::{About, CaseSetup};
+pub use context::CaseSetup;
+pub use rule::About;
 pub use settings::Invariants;
 
 use after_join::{AfterJoin, InspectedJoin, JoinCheck, Unjudged};
-use rule::{EXTERNAL_ETCD, End, Examples, ONE_VOTER, Rule, Shown, View, leader, names};
+use context::{EXTERNAL_ETCD, ONE_VOTER, RuleContext};
+use result::{Examples, RuleResult, Violation};
+use rule::Rule;
 
 rule::invariants! {
-    one_cluster::OneCluster,
-    member_lists_agree::SameList,
-    members_start::Started,
-    learner_limit::LearnerLimit,
-    learner_flag::LearnerFlag,
-    write_gap::WriteGap,
-    join_result_matches::Truthful,
-    initial_cluster::InitialCluster,
-    endpoints::Endpoints,
-    data_equal::DataEqual,
-    task_timeouts::Limits,
-    error_cause::Cause,
-    nothing_left::NothingLeft,
-    one_leader::OneLeader,
-    no_alarm::NoAlarm,
-    stable_leader::StableLeader,
-    learner_first::LearnerFirst,
-    promoted::Promoted,
-    same_manifests::SameManifests,
-    same_kubelet::SameKubelet,
-    same_kubeconfigs::SameKubeconfigs,
-    same_certificates::SameCertificates,
-    same_files::SameFiles,
-    same_labels::SameLabels,
-    etcd_auth::EtcdAuth,
-    etcd_on_disk::EtcdOnDisk,
-    reachable::Reachable,
-    serves_writes::ServesWrites,
+    "one-cluster" OneCluster => one_cluster::OneCluster,
+    "same-list" SameList => member_lists_agree::MemberListsAgree,
+    "started" Started => members_start::MembersStart,
+    "learner-limit" LearnerLimit => learner_limit::LearnerLimit,
+    "learner-flag" LearnerFlag => learner_flag::LearnerFlag,
+    "write-gap" WriteGap => write_gap::WriteGap,
+    "truthful" Truthful => join_result_matches::JoinResultMatches,
+    "initial-cluster" InitialCluster => initial_cluster::InitialCluster,
+    "endpoints" Endpoints => endpoints::Endpoints,
+    "data-equal" DataEqual => data_equal::DataEqual,
+    "limits" Limits => task_timeouts::TaskTimeouts,
+    "cause" Cause => error_cause::ErrorCause,
+    "nothing-left" NothingLeft => nothing_left::NothingLeft,
+    "one-leader" OneLeader => one_leader::OneLeader,
+    "no-alarm" NoAlarm => no_alarm::NoAlarm,
+    "stable-leader" StableLeader => stable_leader::StableLeader,
+    "learner-first" LearnerFirst => learner_first::LearnerFirst,
+    "promoted" Promoted => promoted::Promoted,
+    "same-manifests" SameManifests => same_manifests::SameManifests,
+    "same-kubelet" SameKubelet => same_kubelet::SameKubelet,
+    "same-kubeconfigs" SameKubeconfigs => same_kubeconfigs::SameKubeconfigs,
+    "same-certificates" SameCertificates => same_certificates::SameCertificates,
+    "same-files" SameFiles => same_files::SameFiles,
+    "same-labels" SameLabels => same_labels::SameLabels,
+    "etcd-auth" EtcdAuth => etcd_auth::EtcdAuth,
+    "etcd-on-disk" EtcdOnDisk => etcd_on_disk::EtcdOnDisk,
+    "reachable" Reachable => reachable::Reachable,
+    "serves-writes" ServesWrites => serves_writes::ServesWrites,
 }

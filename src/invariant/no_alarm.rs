@@ -1,73 +1,79 @@
 //! No member raises an alarm: no space, or corrupt data.
 
-use super::{About, End, Rule, Shown, View};
+use super::{About, Rule, RuleContext, RuleResult, Violation};
 use crate::event::upstream::etcd::Alarm;
 use crate::event::{Entry, Event};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "no-alarm",
     wanted: "no member raises an alarm",
     evidence: "the errors in each member's status: `NOSPACE`, `CORRUPT`",
     inconclusive: "no member reported its status",
     origin: "etcd-io/etcd#13766",
     needs_all_samples: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
-/// Number of statuses without an alarm.
 #[derive(Default)]
 pub(super) struct NoAlarm {
-    looks: u64,
-    last: u64,
+    status_count: u64,
+    last_status_seq: u64,
 }
 
 impl Rule for NoAlarm {
-    fn apply(&mut self, entry: &Entry, _: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, _: &RuleContext) -> Result<(), Violation> {
         let Event::Etcd { node, sample } = &entry.event else {
-            return None;
+            return Ok(());
         };
-        let status = sample.status.as_ref()?;
-        (self.looks, self.last) = (self.looks + 1, entry.seq);
-        let alarm = status
+        let Some(status) = &sample.status else {
+            return Ok(());
+        };
+        self.status_count += 1;
+        self.last_status_seq = entry.seq;
+
+        match status
             .errors
             .iter()
-            .find(|error| Alarm::of(error).is_some())?;
-        Some(Shown::new(format!("{node}: {alarm}"), [entry.seq]))
+            .find(|error| Alarm::of(error).is_some())
+        {
+            Some(alarm) => Err(Violation::new(format!("{node}: {alarm}"), [entry.seq])),
+            None => Ok(()),
+        }
     }
 
-    fn end(&self, view: &View) -> End {
-        match self.looks {
-            0 => view.without_answers("no member reported its status"),
-            looks => End::Held(Shown::new(format!("none in {looks} statuses"), [self.last])),
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        match self.status_count {
+            0 => context.result_without_answers("no member reported its status"),
+            count => RuleResult::held(format!("none in {count} statuses"), [self.last_status_seq]),
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
+
+    fn judge_error(error: &str) -> (Verdict, String) {
+        EventFixture::three_voters()
+            .with_error(2, error)
+            .lists_voters(2, &[1, 2, 3])
+            .judge(Invariant::NoAlarm)
+    }
 
     #[test]
     fn an_alarm_breaks_it_and_another_error_does_not() {
-        let tale = |error: &str| {
-            EventFixture::of_three()
-                .error(2, error)
-                .looks(2, &[1, 2, 3])
-                .judged(Invariant::NoAlarm)
-        };
-        assert_eq!(tale("etcdserver: no leader").0, Verdict::Pass);
-        let (verdict, saw) = tale("memberID:2 alarm:NOSPACE ");
+        assert_eq!(judge_error("etcdserver: no leader").0, Verdict::Pass);
+        let (verdict, actual) = judge_error("memberID:2 alarm:NOSPACE ");
         assert_eq!(
-            (verdict, saw.as_str()),
+            (verdict, actual.as_str()),
             (Verdict::Fail, "cp-2: memberID:2 alarm:NOSPACE ")
         );
         assert_eq!(
             EventFixture::new(1)
                 .initialized()
-                .judged(Invariant::NoAlarm)
-                .0,
+                .verdict(Invariant::NoAlarm),
             Verdict::Inconclusive
         );
     }

@@ -1,63 +1,79 @@
 //! I13: the clean-up leaves nothing behind. Only the last one of a case counts, because earlier ones may have failed.
 
-use super::{About, End, Rule, Shown, View};
+use super::{About, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, Event};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I13 nothing-left",
     wanted: "the clean-up leaves nothing behind",
     evidence: "the last clean-up of the case",
     origin: "its exit code is 101 if nothing else fails",
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
-/// What the last cleanup removed and left.
 #[derive(Default)]
-pub(super) struct NothingLeft(Option<(usize, Vec<String>, u64)>);
+pub(super) struct NothingLeft {
+    last_cleanup: Option<Cleanup>,
+}
+
+struct Cleanup {
+    removed_count: usize,
+    leftovers: Vec<String>,
+    seq: u64,
+}
 
 impl Rule for NothingLeft {
-    fn apply(&mut self, entry: &Entry, _: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, _: &RuleContext) -> Result<(), Violation> {
         if let Event::Cleaned { removed, left } = &entry.event {
-            self.0 = Some((removed.len(), left.clone(), entry.seq));
+            self.last_cleanup = Some(Cleanup {
+                removed_count: removed.len(),
+                leftovers: left.clone(),
+                seq: entry.seq,
+            });
         }
-        None
+        Ok(())
     }
 
-    fn end(&self, _: &View) -> End {
-        match &self.0 {
-            None => End::NotApplicable("nothing was cleaned up".into()),
-            Some((removed, left, seq)) if left.is_empty() => {
-                End::Held(Shown::new(format!("{removed} objects removed"), [*seq]))
-            }
-            Some((_, left, seq)) => End::Broken(Shown::new(left.join("; "), [*seq])),
+    fn finish(&self, _: &RuleContext) -> RuleResult {
+        let Some(cleanup) = &self.last_cleanup else {
+            return RuleResult::NotApplicable("nothing was cleaned up".into());
+        };
+
+        if cleanup.leftovers.is_empty() {
+            RuleResult::held(
+                format!("{} objects removed", cleanup.removed_count),
+                [cleanup.seq],
+            )
+        } else {
+            RuleResult::Violated(Violation::new(cleanup.leftovers.join("; "), [cleanup.seq]))
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::NothingLeft;
+    const INVARIANT: Invariant = Invariant::NothingLeft;
 
     #[test]
     fn the_last_cleanup_decides() {
-        let left = EventFixture::new(1).cleaned(&["network x: in use"]);
+        let left = EventFixture::new(1).cleans_up(&["network x: in use"]);
         assert_eq!(
-            left.clone().judged(ONE),
+            left.clone().judge(INVARIANT),
             (Verdict::Fail, "network x: in use".into())
         );
         assert_eq!(
-            left.cleaned(&[]).judged(ONE).0,
+            left.cleans_up(&[]).verdict(INVARIANT),
             Verdict::Pass,
             "it was removed after all"
         );
         assert_eq!(
-            EventFixture::new(1).judged(ONE).0,
+            EventFixture::new(1).verdict(INVARIANT),
             Verdict::NotApplicable,
-            "kept"
+            "the cluster was not deleted"
         );
     }
 }

@@ -2,112 +2,134 @@
 
 use std::collections::BTreeSet;
 
-use super::{About, End, Rule, Shown, View};
+use super::{About, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, Event, MemberId};
-use crate::state::NodeState;
+use crate::state::ClusterState;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I1 one-cluster",
     wanted: "all running members have the same cluster ID",
     evidence: "the cluster ID in the status of each member, also of those that no list holds",
     inconclusive: "no member reported a cluster ID",
     origin: "k0sproject/k0s#5149, gardener/etcd-druid#361",
     needs_all_samples: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
-/// The first reported ID, by whom, and who has reported it since.
 #[derive(Default)]
 pub(super) struct OneCluster {
-    first: Option<(MemberId, String, u64)>,
+    first_report: Option<ClusterReport>,
+    /// The members that have reported the same ID.
     members: BTreeSet<MemberId>,
-    last: u64,
+    last_report_seq: u64,
+}
+
+struct ClusterReport {
+    cluster: MemberId,
+    node: String,
+    seq: u64,
 }
 
 impl Rule for OneCluster {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+        // After a reset, `init` creates a cluster with a new ID.
         if entry.event.begins_cluster() {
-            // a new cluster after a reset
             *self = Self::default();
         }
+
         let Event::Etcd { node, sample } = &entry.event else {
-            return None;
+            return Ok(());
         };
-        let status = sample
+        let Some(status) = sample
             .status
             .as_ref()
-            .filter(|status| status.cluster != MemberId(0))?;
-        let (id, who, seq) = self
-            .first
-            .get_or_insert_with(|| (status.cluster, node.clone(), entry.seq));
-        if *id != status.cluster {
-            // the first one to report the other cluster may be this very node
-            let is_there = |(name, other): &(&String, &NodeState)| {
-                *name != node
-                    && other
-                        .status
-                        .as_ref()
-                        .is_some_and(|s| s.value.cluster == *id)
-            };
-            let who = view
-                .nodes
-                .iter()
-                .find(is_there)
-                .map_or(&*who, |(name, _)| name);
-            let saw = format!(
-                "{node} is in cluster {}, but {who} is in {id}",
-                status.cluster
+            .filter(|status| status.cluster != MemberId(0))
+        else {
+            return Ok(());
+        };
+
+        let first = self.first_report.get_or_insert_with(|| ClusterReport {
+            cluster: status.cluster,
+            node: node.clone(),
+            seq: entry.seq,
+        });
+        if status.cluster != first.cluster {
+            // The first report may have come from this very node.
+            let other_node =
+                find_other_node_in(first.cluster, node, context.state).unwrap_or(&first.node);
+            let actual = format!(
+                "{node} is in cluster {}, but {other_node} is in {}",
+                status.cluster, first.cluster
             );
-            return Some(Shown::new(saw, [*seq, entry.seq]));
+            return Err(Violation::new(actual, [first.seq, entry.seq]));
         }
+
         self.members.insert(status.id);
-        self.last = entry.seq;
-        None
+        self.last_report_seq = entry.seq;
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        match &self.first {
-            Some((id, _, seq)) => End::Held(Shown::new(
-                format!("{id}, of {} members", self.members.len()),
-                [*seq, self.last],
-            )),
-            None => view.without_answers("no member reported a cluster ID"),
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        let Some(first) = &self.first_report else {
+            return context.result_without_answers("no member reported a cluster ID");
+        };
+
+        let actual = format!("{}, of {} members", first.cluster, self.members.len());
+        RuleResult::held(actual, [first.seq, self.last_report_seq])
+    }
+}
+
+fn find_other_node_in<'a>(
+    cluster: MemberId,
+    except: &str,
+    state: &'a ClusterState,
+) -> Option<&'a str> {
+    for (name, node) in &state.nodes {
+        let is_in_cluster = node
+            .status
+            .as_ref()
+            .is_some_and(|status| status.value.cluster == cluster);
+        if is_in_cluster && name != except {
+            return Some(name);
         }
     }
+    None
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::OneCluster;
+    const INVARIANT: Invariant = Invariant::OneCluster;
 
     #[test]
     fn a_member_of_another_cluster_breaks_it_though_no_list_holds_it() {
-        let tale = || EventFixture::of_three();
-        let broken = tale().cluster(3, 0xbad).looks(3, &[3]).judged(ONE);
+        let (verdict, actual) = EventFixture::three_voters()
+            .in_cluster(3, 0xbad)
+            .lists_voters(3, &[3])
+            .judge(INVARIANT);
         assert_eq!(
-            (broken.0, broken.1.as_str()),
+            (verdict, actual.as_str()),
             (Verdict::Fail, "cp-3 is in cluster bad, but cp-1 is in c1")
         );
     }
 
     #[test]
     fn a_reset_and_a_new_init_make_another_one() {
-        let tale = EventFixture::of_three()
-            .down(1)
-            .down(2)
-            .down(3)
-            .kubeadm(1, "init")
-            .cluster(1, 0xbad)
-            .looks(1, &[1]);
-        assert_eq!(tale.judged(ONE).0, Verdict::Pass);
+        let events = EventFixture::three_voters()
+            .does_not_answer(1)
+            .does_not_answer(2)
+            .does_not_answer(3)
+            .starts_kubeadm(1, "init")
+            .in_cluster(1, 0xbad)
+            .lists_voters(1, &[1]);
+        assert_eq!(events.verdict(INVARIANT), Verdict::Pass);
         assert_eq!(
-            EventFixture::new(1).initialized().judged(ONE).0,
+            EventFixture::new(1).initialized().verdict(INVARIANT),
             Verdict::Inconclusive,
-            "nobody told"
+            "no member answered"
         );
     }
 }

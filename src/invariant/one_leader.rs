@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{About, End, ONE_VOTER, Rule, Shown, View, leader};
+use super::samples::names_leader;
+use super::{About, ONE_VOTER, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, Event, MemberId};
+use crate::state::ClusterState;
 use crate::sys::clock::human;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "one-leader",
     wanted: "no term has two leaders",
     evidence: "leader and term in each member's status, for the last 64 terms",
@@ -15,121 +17,152 @@ pub(super) const ABOUT: About = About {
     inconclusive: "no member named a leader",
     origin: "Raft's election safety",
     needs_all_samples: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// etcd reads its leader and its term from two places, and the term changes a moment later. So a pair only counts once a member has
 /// reported it for this long.
-const SURE: Duration = Duration::from_secs(3);
-/// Number of terms to keep.
-const TERMS: usize = 64;
+const MIN_REPORT_TIME: Duration = Duration::from_secs(3);
+/// The leaders of this many terms are remembered.
+const MAX_TERMS: usize = 64;
 
-/// The leader of each term, and the event that shows it.
 #[derive(Default)]
 pub(super) struct OneLeader {
-    terms: BTreeMap<u64, (MemberId, String, u64)>,
+    first_report_by_term: BTreeMap<u64, LeaderClaim>,
+}
+
+/// The leader that the member on one node follows.
+struct LeaderClaim {
+    leader: MemberId,
+    node: String,
+    seq: u64,
 }
 
 impl Rule for OneLeader {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
         if entry.event.begins_cluster() {
-            self.terms.clear();
+            self.first_report_by_term.clear();
         }
+
         let Event::Etcd { node, sample } = &entry.event else {
-            return None;
+            return Ok(());
         };
-        let (term, leader) = leader(sample)?;
-        let status = view.nodes.get(node)?.status.as_ref()?;
-        if status.last.since(status.since) < view.extended(SURE) || status.samples < 2 {
-            return None;
+        let Some(status) = &sample.status else {
+            return Ok(());
+        };
+        if !names_leader(status) || !has_stable_status(node, context.state) {
+            return Ok(());
         }
-        let (first, who, seq) = self
-            .terms
-            .entry(term)
-            .or_insert_with(|| (leader, node.clone(), entry.seq));
-        if *first != leader {
-            let saw = format!("in term {term} {who} follows {first}, and {node} {leader}");
-            return Some(Shown::new(saw, [*seq, entry.seq]));
+
+        let first = self
+            .first_report_by_term
+            .entry(status.term)
+            .or_insert_with(|| LeaderClaim {
+                leader: status.leader,
+                node: node.clone(),
+                seq: entry.seq,
+            });
+        if first.leader != status.leader {
+            let actual = format!(
+                "in term {} {} follows {}, and {node} {}",
+                status.term, first.node, first.leader, status.leader
+            );
+            return Err(Violation::new(actual, [first.seq, entry.seq]));
         }
-        while self.terms.len() > TERMS {
-            self.terms.pop_first();
+
+        while self.first_report_by_term.len() > MAX_TERMS {
+            self.first_report_by_term.pop_first();
         }
-        None
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        if self.terms.is_empty() {
-            return match view.most_voters {
-                // a single voter is always the leader
-                1 => End::NotApplicable(ONE_VOTER.into()),
-                _ if view.terms.is_empty() => view.without_answers("no member named a leader"),
-                _ => {
-                    End::NotApplicable(format!("no term lasted for {}", human(view.extended(SURE))))
-                }
-            };
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if self.first_report_by_term.is_empty() {
+            return result_without_terms(context);
         }
-        let terms: Vec<String> = self
-            .terms
-            .iter()
-            .map(|(term, (leader, ..))| format!("{leader} in term {term}"))
-            .collect();
-        End::Held(Shown::new(
-            terms.join(", "),
-            self.terms
-                .values()
-                .map(|(.., seq)| *seq)
-                .collect::<Vec<_>>(),
-        ))
+
+        let mut leaders = Vec::new();
+        let mut evidence = Vec::new();
+        for (term, report) in &self.first_report_by_term {
+            leaders.push(format!("{} in term {term}", report.leader));
+            evidence.push(report.seq);
+        }
+        RuleResult::held(leaders.join(", "), evidence)
+    }
+}
+
+/// Whether the node's member has reported the same status for long enough that its leader and its term belong together.
+fn has_stable_status(node: &str, state: &ClusterState) -> bool {
+    let Some(status) = state.nodes.get(node).and_then(|node| node.status.as_ref()) else {
+        return false;
+    };
+    status.samples >= 2 && status.last.since(status.since) >= state.extended(MIN_REPORT_TIME)
+}
+
+fn result_without_terms(context: &RuleContext) -> RuleResult {
+    let state = context.state;
+    if state.most_voters == 1 {
+        // A single voter is always the leader.
+        RuleResult::NotApplicable(ONE_VOTER.into())
+    } else if state.terms.is_empty() {
+        context.result_without_answers("no member named a leader")
+    } else {
+        let min_time = human(state.extended(MIN_REPORT_TIME));
+        RuleResult::NotApplicable(format!("no term lasted for {min_time}"))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{EventFixture, time};
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
     #[test]
     fn two_leaders_of_one_term_break_it_and_a_torn_answer_does_not() {
-        let tale = time(EventFixture::of_three(), 5);
-        // the leader is already the new one, the term still the old one
-        let torn = time(
-            tale.clone()
-                .leads(2, 7, 3)
-                .looks(2, &[1, 2, 3])
-                .wait(900)
-                .leads(2, 8, 3)
-                .leads(1, 8, 3)
-                .leads(3, 8, 3),
-            5,
-        );
+        let events = EventFixture::three_voters().sample_for(5);
+
+        // The leader is already the new one, the term still the old one.
+        let torn = events
+            .clone()
+            .follows(2, 7, 3)
+            .lists_voters(2, &[1, 2, 3])
+            .wait_ms(900)
+            .all_follow(8, 3)
+            .sample_for(5);
         assert_eq!(
-            torn.judged(Invariant::OneLeader),
+            torn.judge(Invariant::OneLeader),
             (Verdict::Pass, "1 in term 7, 3 in term 8".to_owned())
         );
-        let (verdict, saw) = time(tale.leads(2, 7, 3), 5).judged(Invariant::OneLeader);
+        let (verdict, actual) = events
+            .follows(2, 7, 3)
+            .sample_for(5)
+            .judge(Invariant::OneLeader);
         assert_eq!(
-            (verdict, saw.as_str()),
+            (verdict, actual.as_str()),
             (Verdict::Fail, "in term 7 cp-1 follows 1, and cp-2 3")
         );
+    }
+
+    #[test]
+    fn is_not_passed_without_a_lasting_term_of_several_voters() {
         assert_eq!(
             EventFixture::new(1)
                 .initialized()
-                .judged(Invariant::OneLeader)
-                .0,
+                .verdict(Invariant::OneLeader),
             Verdict::Inconclusive
         );
         assert_eq!(
-            EventFixture::of_three().judged(Invariant::OneLeader).0,
+            EventFixture::three_voters().verdict(Invariant::OneLeader),
             Verdict::NotApplicable,
             "the term is too young"
         );
-        let only = EventFixture::new(1)
-            .leads(1, 2, 1)
-            .looks(1, &[1])
-            .judged(Invariant::OneLeader);
+        let single_voter = EventFixture::new(1)
+            .follows(1, 2, 1)
+            .lists_voters(1, &[1])
+            .judge(Invariant::OneLeader);
         assert_eq!(
-            only,
+            single_voter,
             (
                 Verdict::NotApplicable,
                 "there was one voter all the time".into()

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{About, End, Examples, Rule, Shown, View};
+use super::{About, Examples, Rule, RuleContext, RuleResult, Violation};
 use crate::event::upstream::{etcd, kubeadm};
-use crate::event::{Entry, Event, Moment, SpanKind};
+use crate::event::{Entry, Event, MemberId, Moment, SpanKind};
+use crate::state::ClusterState;
 use crate::sys::clock::{Stamp, human};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "promoted",
     wanted: "`kubeadm join` does not go on while its learner is in sync and not promoted",
     evidence: "kubeadm's output after it has added the member, the member list, and the Raft index of the learner and of the voters",
@@ -16,21 +17,21 @@ pub(super) const ABOUT: About = About {
     inconclusive: "never: `truthful` reports a join whose member was not seen as a voter",
     origin: "the join would hang until kubeadm's own timeouts end it",
     known_with_join: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// The samples show a promotion within this time, even on a busy machine.
 const TOLERANCE: Duration = Duration::from_secs(5);
 
-/// The joins that have added a learner.
 #[derive(Default)]
 pub(super) struct Promoted {
-    joins: BTreeMap<String, Progress>,
-    promoted: Examples,
+    /// The joins whose learners are not promoted yet, by node.
+    joins: BTreeMap<String, JoinStage>,
+    promoted_nodes: Examples,
 }
 
 /// How far a node's kubeadm is.
-enum Progress {
+enum JoinStage {
     /// It has added its member.
     Added,
     /// It has gone on to what follows the promotion, as the event `seq` shows.
@@ -41,106 +42,129 @@ enum Progress {
 }
 
 impl Rule for Promoted {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
         match &entry.event {
-            Event::KubeadmLine { node, line, .. } => match kubeadm::part(line)? {
-                SpanKind::EtcdStart => drop(self.joins.insert(node.clone(), Progress::Added)),
-                SpanKind::EtcdPublish | SpanKind::KubeletCertificate | SpanKind::ReadinessFloor => {
-                    self.go_on(node, entry.seq)
-                }
-                _ => {}
-            },
+            Event::KubeadmLine { node, line, .. } => self.follow_output(node, line, entry.seq),
             Event::KubeadmFinished {
                 node,
                 code: Some(0),
                 ..
-            } => self.go_on(node, entry.seq),
-            Event::KubeadmFinished { node, .. } => drop(self.joins.remove(node)),
-            Event::Member { id, moment, .. } => {
-                self.follow_member(view.lives.get(id)?.node.as_ref()?, *moment, entry.seq, view)
+            } => self.mark_as_gone_on(node, entry.seq),
+            Event::KubeadmFinished { node, .. } => {
+                self.joins.remove(node);
             }
-            Event::Etcd { .. } => return self.find_forgotten_learner(view),
+            Event::Member { id, moment, .. } => {
+                self.follow_member(*id, *moment, entry.seq, context);
+            }
+            Event::Etcd { .. } => self.check_waiting_learners(context.state)?,
             _ => {}
         }
-        None
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        if self.promoted.is_empty() {
-            view.without_joins()
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if self.promoted_nodes.is_empty() {
+            context.result_without_joins()
         } else {
-            End::Held(self.promoted.shown("true of ", ", "))
+            self.promoted_nodes.to_result("true of ", ", ")
         }
     }
 }
 
 impl Promoted {
-    fn go_on(&mut self, node: &str, seq: u64) {
-        if let Some(progress @ Progress::Added) = self.joins.get_mut(node) {
-            *progress = Progress::WentOn {
+    fn follow_output(&mut self, node: &str, line: &str, seq: u64) {
+        match kubeadm::part(line) {
+            Some(SpanKind::EtcdStart) => {
+                self.joins.insert(node.to_owned(), JoinStage::Added);
+            }
+            Some(
+                SpanKind::EtcdPublish | SpanKind::KubeletCertificate | SpanKind::ReadinessFloor,
+            ) => self.mark_as_gone_on(node, seq),
+            _ => {}
+        }
+    }
+
+    fn mark_as_gone_on(&mut self, node: &str, seq: u64) {
+        if let Some(stage @ JoinStage::Added) = self.joins.get_mut(node) {
+            *stage = JoinStage::WentOn {
                 seq,
                 in_sync_since: None,
             };
         }
     }
 
-    fn follow_member(&mut self, node: &String, moment: Moment, seq: u64, view: &View) {
+    fn follow_member(&mut self, id: MemberId, moment: Moment, seq: u64, context: &RuleContext) {
+        let Some(node) = context
+            .state
+            .lives
+            .get(&id)
+            .and_then(|member| member.node.as_ref())
+        else {
+            return;
+        };
+
         match moment {
-            // in case kubeadm has other words for it
-            Moment::Announced if view.nodes.get(node).is_some_and(|node| node.joining) => {
-                self.joins.entry(node.clone()).or_insert(Progress::Added);
+            // In case kubeadm's line about the new member was reworded.
+            Moment::Announced if context.is_joining(node) => {
+                self.joins.entry(node.clone()).or_insert(JoinStage::Added);
             }
-            Moment::Promoted if self.joins.remove(node).is_some() => {
-                self.promoted.push(node.clone(), [seq])
+            Moment::Promoted if self.joins.contains_key(node) => {
+                self.joins.remove(node);
+                self.promoted_nodes.push(node.clone(), [seq]);
             }
-            Moment::Removed => drop(self.joins.remove(node)),
+            Moment::Removed => {
+                self.joins.remove(node);
+            }
             _ => {}
         }
     }
 
-    fn find_forgotten_learner(&mut self, view: &View) -> Option<Shown> {
-        for (node, progress) in &mut self.joins {
-            let Progress::WentOn { seq, in_sync_since } = progress else {
+    fn check_waiting_learners(&mut self, state: &ClusterState) -> Result<(), Violation> {
+        for (node, stage) in &mut self.joins {
+            let JoinStage::WentOn { seq, in_sync_since } = stage else {
                 continue;
             };
-            let Some(sample) = learner_in_sync(node, view) else {
+            let Some(sample_seq) = find_sample_of_promotable_learner(node, state) else {
                 *in_sync_since = None;
                 continue;
             };
 
-            let waited = view.now.since(*in_sync_since.get_or_insert(view.now));
-            if waited >= view.extended(TOLERANCE) {
-                let saw = format!(
-                    "kubeadm on {node} has gone on, but its member has been a learner that is in sync for {}",
+            let since = *in_sync_since.get_or_insert(state.now);
+            let waited = state.now.since(since);
+            if waited >= state.extended(TOLERANCE) {
+                let actual = format!(
+                    "kubeadm on {node} has gone on, \
+                     but its member has been a learner that is in sync for {}",
                     human(waited)
                 );
-                return Some(Shown::new(saw, [*seq, sample]).on(node));
+                return Err(Violation::new(actual, [*seq, sample_seq]).on_node(node));
             }
         }
-        None
+        Ok(())
     }
 }
 
-/// The sample that shows that the node's member is a learner that etcd would promote, if it is one.
-fn learner_in_sync(node: &str, view: &View) -> Option<u64> {
-    let status = view
-        .fresh(view.nodes.get(node)?.status.as_ref())
-        .filter(|status| status.value.learner)?;
-    let is_listed_as_learner = view
-        .latest()?
+/// The event that shows that the node's member is a learner that etcd would promote, if it is one.
+fn find_sample_of_promotable_learner(node: &str, state: &ClusterState) -> Option<u64> {
+    let status = state.fresh(state.nodes.get(node)?.status.as_ref())?;
+    let list = state.latest()?;
+    let leader_index = state.voters().map(|(.., voter)| voter.value.index).max()?;
+
+    let is_listed_as_learner = list
         .value
         .iter()
         .any(|member| member.id == status.value.id && member.learner);
-    let leader_index = view.voters().map(|(.., voter)| voter.value.index).max()?;
-    (is_listed_as_learner && etcd::is_in_sync(status.value.index, leader_index))
-        .then_some(status.seq)
+    let is_promotable = status.value.learner
+        && is_listed_as_learner
+        && etcd::is_in_sync(status.value.index, leader_index);
+    is_promotable.then_some(status.seq)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
     const ANNOUNCED: &str = "[etcd] Announced new etcd member joining to the existing etcd cluster";
     const NEXT_PHASE: &str =
@@ -149,35 +173,35 @@ mod tests {
     fn joining() -> EventFixture {
         EventFixture::new(2)
             .at_index(1, 100)
-            .looks(1, &[1])
-            .kubeadm(2, "join")
+            .lists_voters(1, &[1])
+            .starts_kubeadm(2, "join")
     }
 
     /// The second member is a learner with this Raft index for ten seconds.
     fn verdict(mut events: EventFixture, index: u64) -> Verdict {
         for _ in 0..10 {
             events = events
-                .wait(1_000)
+                .wait_ms(1_000)
                 .at_index(2, index)
-                .learns(2)
-                .learners_of(1, &[1], &[2]);
+                .answers_as_learner(2)
+                .lists_started_learners(1, &[1], &[2]);
         }
-        events.judged(Invariant::Promoted).0
+        events.verdict(Invariant::Promoted)
     }
 
     #[test]
     fn a_learner_in_sync_is_a_violation_once_kubeadm_has_gone_on() {
-        let added = joining().kubeadm_line(2, ANNOUNCED);
+        let added = joining().prints_line(2, ANNOUNCED);
         assert_eq!(
-            verdict(added.clone().kubeadm_line(2, NEXT_PHASE), 95),
+            verdict(added.clone().prints_line(2, NEXT_PHASE), 95),
             Verdict::Fail
         );
         assert_eq!(
-            verdict(added.clone().ends(2, Some(0), None), 95),
+            verdict(added.clone().ends_kubeadm(2, Some(0), None), 95),
             Verdict::Fail
         );
         assert_eq!(
-            verdict(added.clone().kubeadm_line(2, NEXT_PHASE), 50),
+            verdict(added.clone().prints_line(2, NEXT_PHASE), 50),
             Verdict::NotApplicable,
             "it is not in sync"
         );
@@ -187,7 +211,7 @@ mod tests {
             "kubeadm is still trying"
         );
         assert_eq!(
-            verdict(added.ends(2, Some(1), None), 95),
+            verdict(added.ends_kubeadm(2, Some(1), None), 95),
             Verdict::NotApplicable,
             "kubeadm has reported its failure"
         );
@@ -198,8 +222,8 @@ mod tests {
         assert_eq!(
             verdict(
                 joining()
-                    .kubeadm_line(2, NEXT_PHASE)
-                    .kubeadm_line(2, ANNOUNCED),
+                    .prints_line(2, NEXT_PHASE)
+                    .prints_line(2, ANNOUNCED),
                 95
             ),
             Verdict::NotApplicable

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::comparison::{Comparison, describe_difference, describe_set, file_name};
+use super::comparison::{Comparison, describe_difference, describe_set_difference, file_name};
 use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
 use crate::event::inspection::{Certificate, Content, SHARED_KEYS};
 use crate::event::{Inspection, NotCollected};
 use crate::sys::clock::human;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "same-certificates",
     wanted: "a joined control plane has the cluster's CAs and keys, and certificates like the first one's",
     evidence: "each certificate's subject, names, usages, issuer, key and lifetime; the fingerprints of the CAs and of the service account key",
@@ -19,7 +19,7 @@ pub(super) const ABOUT: About = About {
     inconclusive: "the files or kubeadm's configuration could not be read",
     origin: "`join` downloads the shared keys, and signs the other certificates itself",
     needs_inspection: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// kubeadm counts a certificate's lifetime from its own start, and writes the file a little later.
@@ -30,87 +30,94 @@ pub(super) type SameCertificates = AfterJoin<Certificates>;
 pub(super) struct Certificates;
 
 impl JoinCheck for Certificates {
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         let nodes = join.comparison()?;
-        let mut flaws = foreign_keys(join, nodes)?;
-        for file in nodes
-            .files_on_both()
-            .filter(|file| !SHARED_KEYS.contains(&file.path))
+        let mut flaws = find_foreign_keys(join, nodes)?;
+
+        for path in nodes
+            .paths_on_both()
+            .filter(|path| !SHARED_KEYS.contains(path))
         {
-            let ([first, ..], [joined, ..]) = (
-                nodes.first.certificates(file.path),
-                nodes.joined.certificates(file.path),
-            ) else {
+            let first = nodes.first.certificates(path).first();
+            let joined = nodes.joined.certificates(path).first();
+            let (Some(first), Some(joined)) = (first, joined) else {
                 continue;
             };
-            let mut of_file = compare(first, joined, join)?;
-            of_file.extend(compare_names(file.path, first, joined, nodes)?);
-            of_file.extend(
-                lacks_its_key(file.path, joined, nodes.joined)
-                    .then(|| "does not belong to its key".to_owned()),
-            );
-            flaws.extend(
-                of_file
-                    .into_iter()
-                    .map(|flaw| format!("{} {flaw}", file_name(file.path))),
-            );
+
+            let mut differences = compare_certificates(first, joined, join)?;
+            differences.extend(compare_names(path, first, joined, nodes)?);
+            if mismatches_its_key(path, joined, nodes.joined) {
+                differences.push("does not belong to its key".to_owned());
+            }
+
+            for difference in differences {
+                flaws.push(format!("{} {difference}", file_name(path)));
+            }
         }
         Ok(flaws)
     }
 }
 
 /// Shared keys that are neither those of `init` nor, after they were replaced, those of another control plane.
-fn foreign_keys(join: &InspectedJoin<'_>, nodes: Comparison<'_>) -> Result<Vec<String>, Unjudged> {
+fn find_foreign_keys(
+    join: &InspectedJoin<'_>,
+    nodes: Comparison<'_>,
+) -> Result<Vec<String>, Unjudged> {
     let mut flaws = Vec::new();
     for path in SHARED_KEYS {
-        let [first, joined] = [nodes.first, nodes.joined]
-            .map(|node| node.files.get(path).map(|file| file.content.public_keys()));
-        // `same-files` reports one that is missing
-        let Some(joined) = joined.filter(|joined| first.is_some_and(|first| first != *joined))
+        // `same-files` reports a file that is missing.
+        let (Some(first), Some(joined)) =
+            (nodes.first.files.get(path), nodes.joined.files.get(path))
         else {
             continue;
         };
-
-        let neighbours = &join.probes()?.neighbours;
-        if neighbours
-            .values()
-            .flatten()
-            .any(|neighbour| neighbour.shared_keys.get(path) == Some(&joined))
-        {
+        let keys = joined.content.public_keys();
+        if keys == first.content.public_keys() {
             continue;
         }
+
+        let neighbours = &join.probes()?.neighbours;
         if neighbours.values().all(Result::is_err) {
-            return Err(Unjudged::NotCollected(NotCollected(format!(
-                "no other control plane could say whether {path} was replaced"
-            ))));
+            let reason = format!("no other control plane could say whether {path} was replaced");
+            return Err(NotCollected(reason).into());
         }
-        flaws.push(format!(
-            "{} has another key than on the other control planes",
-            file_name(path)
-        ));
+
+        let was_replaced = neighbours
+            .values()
+            .flatten()
+            .any(|neighbour| neighbour.shared_keys.get(path) == Some(&keys));
+        if !was_replaced {
+            flaws.push(format!(
+                "{} has another key than on the other control planes",
+                file_name(path)
+            ));
+        }
     }
     Ok(flaws)
 }
 
 /// How a certificate differs from the first control plane's, apart from the names that it is valid for.
-pub(super) fn compare(
+pub(super) fn compare_certificates(
     first: &Certificate,
     joined: &Certificate,
     join: &InspectedJoin<'_>,
 ) -> Result<Vec<String>, Unjudged> {
     let nodes = join.comparison()?;
     let mut flaws = compare_subjects(first, joined, nodes);
-    if !(joined.not_before..=joined.not_after).contains(&join.at.wall) {
+
+    if !(joined.not_before..=joined.not_after).contains(&join.inspected_at.wall) {
         flaws.push(format!(
             "is only valid from {} to {}",
             joined.not_before, joined.not_after
         ));
     }
-    if let Some(ca) =
-        issuer(first, nodes.first).filter(|ca| issuer(joined, nodes.joined) != Some(ca))
+
+    if let Some(ca) = find_issuer(first, nodes.first)
+        && find_issuer(joined, nodes.joined) != Some(ca)
     {
         flaws.push(format!("is not signed by {}", file_name(ca)));
     }
+
     if first.key_type != joined.key_type && !nodes.has_changed("encryptionAlgorithm")? {
         flaws.push(describe_difference(
             "has a key that",
@@ -118,21 +125,21 @@ pub(super) fn compare(
             Some(&first.key_type),
         ));
     }
+
     if first.lifetime.abs_diff(joined.lifetime) > LIFETIME_TOLERANCE
         && !nodes.has_changed("certificateValidityPeriod")?
     {
         flaws.push(format!(
             "expires after {}, but after {} on the first control plane",
-            days(joined.lifetime),
-            days(first.lifetime)
+            describe_lifetime(joined.lifetime),
+            describe_lifetime(first.lifetime)
         ));
     }
+
     if !nodes.has_version_skew() {
-        flaws.extend(
-            describe_set(&joined.usages, &first.usages)
-                .into_iter()
-                .map(|how| format!("{how} among its usages")),
-        );
+        for difference in describe_set_difference(&joined.usages, &first.usages) {
+            flaws.push(format!("{difference} among its usages"));
+        }
     }
     Ok(flaws)
 }
@@ -144,23 +151,23 @@ pub(super) fn compare_subjects(
     nodes: Comparison<'_>,
 ) -> Vec<String> {
     let mut flaws = Vec::new();
-    let expected = nodes.with_own_identity(&first.common_name);
-    // a node may be called like a user of kubeadm's own
-    if joined.common_name != expected
-        && (joined.common_name != first.common_name || !first.common_name.starts_with("kube"))
-    {
+
+    // The first node may be named like one of kubeadm's fixed users, whose name then stays the same.
+    let is_fixed_user =
+        joined.common_name == first.common_name && first.common_name.starts_with("kube");
+    let expected = nodes.with_joined_identity(&first.common_name);
+    if joined.common_name != expected && !is_fixed_user {
         flaws.push(format!(
             "is for {:?}, not for {expected:?}",
             joined.common_name
         ));
     }
-    // kubeadm has taken groups away from its certificates over time
+
+    // Newer versions of kubeadm put fewer groups into their certificates.
     if !nodes.has_version_skew() {
-        flaws.extend(
-            describe_set(&joined.organizations, &first.organizations)
-                .into_iter()
-                .map(|how| format!("{how} among its groups")),
-        );
+        for difference in describe_set_difference(&joined.organizations, &first.organizations) {
+            flaws.push(format!("{difference} among its groups"));
+        }
     }
     flaws
 }
@@ -175,55 +182,68 @@ fn compare_names(
     if nodes.has_changed("networking")? {
         return Ok(Vec::new());
     }
-    let before = configured_names(path, nodes.first.inputs.cluster.as_ref()?);
-    let now = configured_names(path, nodes.joined.inputs.cluster.as_ref()?);
+    let configured_at_init = configured_names(path, nodes.first.inputs.cluster.as_ref()?);
+    let configured_at_join = configured_names(path, nodes.joined.inputs.cluster.as_ref()?);
 
     let mut expected: BTreeSet<String> = first
         .names
         .iter()
-        .map(|name| nodes.with_own_identity(name))
+        .map(|name| nodes.with_joined_identity(name))
         .collect();
-    // what the configuration no longer lists may be gone, and kubeadm leaves out a new name that is not valid
-    expected
-        .retain(|name| joined.names.contains(name) || !before.contains(name) || now.contains(name));
-    expected.extend(
-        now.into_iter()
-            .filter(|name| first.names.contains(name) || joined.names.contains(name)),
-    );
-    Ok(describe_set(&joined.names, &expected)
+
+    // A name that was removed from the configuration may be missing.
+    for name in configured_at_init.difference(&configured_at_join) {
+        if !joined.names.contains(name) {
+            expected.remove(name);
+        }
+    }
+
+    // kubeadm leaves out a configured name that is not valid.
+    for name in configured_at_join {
+        if first.names.contains(&name) || joined.names.contains(&name) {
+            expected.insert(name);
+        }
+    }
+
+    let differences = describe_set_difference(&joined.names, &expected);
+    Ok(differences
         .into_iter()
-        .map(|how| format!("{how} among its names"))
+        .map(|difference| format!("{difference} among its names"))
         .collect())
 }
 
 /// The names that the `ClusterConfiguration` adds to the certificate at this path.
 fn configured_names(path: &str, cluster: &Value) -> BTreeSet<String> {
-    let (list, endpoint) = match file_name(path) {
-        "apiserver.crt" => (
-            &cluster["apiServer"]["certSANs"],
-            cluster["controlPlaneEndpoint"].as_str(),
-        ),
-        "etcd/server.crt" => (&cluster["etcd"]["local"]["serverCertSANs"], None),
-        "etcd/peer.crt" => (&cluster["etcd"]["local"]["peerCertSANs"], None),
-        _ => return BTreeSet::new(),
-    };
-    let host = endpoint.map(|endpoint| {
-        endpoint
-            .rsplit_once(':')
-            .map_or(endpoint, |(host, _)| host)
-            .trim_matches(['[', ']'])
-    });
-    list.as_array()
-        .into_iter()
-        .flatten()
+    match file_name(path) {
+        "apiserver.crt" => {
+            let mut names = lowercase_items(&cluster["apiServer"]["certSANs"]);
+            if let Some(endpoint) = cluster["controlPlaneEndpoint"].as_str() {
+                names.insert(host_of(endpoint).to_lowercase());
+            }
+            names
+        }
+        "etcd/server.crt" => lowercase_items(&cluster["etcd"]["local"]["serverCertSANs"]),
+        "etcd/peer.crt" => lowercase_items(&cluster["etcd"]["local"]["peerCertSANs"]),
+        _ => BTreeSet::new(),
+    }
+}
+
+fn lowercase_items(list: &Value) -> BTreeSet<String> {
+    let items = list.as_array().into_iter().flatten();
+    items
         .filter_map(Value::as_str)
-        .chain(host)
         .map(str::to_lowercase)
         .collect()
 }
 
+/// An endpoint without its port, and without the brackets of an IPv6 address.
+fn host_of(endpoint: &str) -> &str {
+    let host = endpoint.rsplit_once(':').map_or(endpoint, |(host, _)| host);
+    host.trim_matches(['[', ']'])
+}
+
 /// The file on the node with the CA that has signed a certificate.
-fn issuer(certificate: &Certificate, node: &Inspection) -> Option<&'static str> {
+fn find_issuer(certificate: &Certificate, node: &Inspection) -> Option<&'static str> {
     let issuer = certificate.issuer_key_id.as_ref()?;
     SHARED_KEYS.into_iter().find(|path| {
         node.certificates(path)
@@ -232,17 +252,28 @@ fn issuer(certificate: &Certificate, node: &Inspection) -> Option<&'static str> 
     })
 }
 
-fn lacks_its_key(path: &str, certificate: &Certificate, node: &Inspection) -> bool {
-    let key = path
-        .strip_suffix(".crt")
-        .and_then(|stem| node.files.get(&format!("{stem}.key")));
-    key.is_some_and(|key| matches!(&key.content, Content::PrivateKey(Some(public)) if *public != certificate.public_key))
+/// Whether the private key next to a certificate is for another public key.
+fn mismatches_its_key(path: &str, certificate: &Certificate, node: &Inspection) -> bool {
+    let Some(stem) = path.strip_suffix(".crt") else {
+        return false;
+    };
+
+    match node
+        .files
+        .get(&format!("{stem}.key"))
+        .map(|file| &file.content)
+    {
+        Some(Content::PrivateKey(Some(public_key))) => *public_key != certificate.public_key,
+        _ => false,
+    }
 }
 
-fn days(lifetime: Duration) -> String {
-    const HOURS_OF_A_DAY: u64 = 24;
-    match (lifetime + LIFETIME_TOLERANCE).as_secs() / 3600 {
-        hours if hours >= 2 * HOURS_OF_A_DAY => format!("{} days", hours / HOURS_OF_A_DAY),
-        _ => human(lifetime),
+/// In whole days from two days on, so that a year minus a few seconds is 365 days.
+fn describe_lifetime(lifetime: Duration) -> String {
+    const SECONDS_PER_DAY: u64 = 24 * 3600;
+
+    match (lifetime + LIFETIME_TOLERANCE).as_secs() / SECONDS_PER_DAY {
+        0 | 1 => human(lifetime),
+        days => format!("{days} days"),
     }
 }

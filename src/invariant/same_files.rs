@@ -2,9 +2,10 @@
 
 use super::comparison::{Comparison, file_name};
 use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
+use crate::event::Inspection;
 use crate::event::inspection::{Content, File};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "same-files",
     wanted: "a joined control plane has the same files as the first one, with the same permissions, and no secret that everybody can read",
     evidence: "manifests, kubeconfigs, certificates, keys, the kubelet's files and etcd's data folder: whether they exist and are valid, their modes and owners",
@@ -12,7 +13,7 @@ pub(super) const ABOUT: About = About {
     inconclusive: "the files could not be read",
     origin: "the CIS Kubernetes Benchmark, section 1.1",
     needs_inspection: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// The credentials that bypass authorization, which `kubeadm join` does not create.
@@ -36,87 +37,93 @@ pub(super) type SameFiles = AfterJoin<Files>;
 pub(super) struct Files;
 
 impl JoinCheck for Files {
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         let nodes = join.comparison()?;
-        let mut flaws = if should_have_the_same_files(nodes)? {
-            missing_and_extra(nodes)
-        } else {
-            Vec::new()
-        };
+
+        let mut flaws = Vec::new();
+        if should_have_the_same_files(nodes)? {
+            flaws = find_missing_and_extra_files(nodes);
+        }
+
         for (path, file) in nodes.joined.files.iter().filter(|(_, file)| file.is_new) {
-            let first = nodes.first.files.get(path).filter(|first| first.is_new);
-            let flaw = first
-                .and_then(|first| compare(first, file))
-                .or_else(|| check_alone(path, file));
-            flaws.extend(flaw.map(|flaw| format!("{} {flaw}", file_name(path))));
+            let difference = match nodes.first.files.get(path) {
+                Some(first) if first.is_new => compare_permissions(first, file),
+                _ => None,
+            };
+            if let Some(flaw) = difference.or_else(|| check_file_by_itself(path, file)) {
+                flaws.push(format!("{} {flaw}", file_name(path)));
+            }
         }
         Ok(flaws)
     }
 }
 
 fn should_have_the_same_files(nodes: Comparison<'_>) -> Result<bool, Unjudged> {
-    let skips_files = nodes.skipped_phases().any(|phase| {
-        !PHASES_WITHOUT_FILES
-            .iter()
-            .any(|start| phase.starts_with(start))
-    });
+    let skips_files = nodes.skipped_phases().any(may_write_files);
     Ok(!skips_files && !nodes.has_version_skew() && !nodes.has_changed("featureGates")?)
 }
 
-fn missing_and_extra(nodes: Comparison<'_>) -> Vec<String> {
-    // folders follow from the files in them, or from the configuration
-    let is_written = |(_, file): &(&String, &File)| file.is_new && file.content != Content::Folder;
-    let missing = nodes
-        .first
-        .files
+fn may_write_files(phase: &str) -> bool {
+    !PHASES_WITHOUT_FILES
         .iter()
-        .filter(is_written)
-        .filter(|(path, _)| *path != SUPER_ADMIN && !nodes.joined.files.contains_key(*path));
-    let extra = nodes
-        .joined
-        .files
-        .iter()
-        .filter(is_written)
-        .filter(|(path, _)| !nodes.first.files.contains_key(*path));
-
-    let missing = missing.map(|(path, _)| format!("{} is missing", file_name(path)));
-    missing
-        .chain(extra.map(|(path, _)| {
-            format!(
-                "has {}, which the first control plane does not have",
-                file_name(path)
-            )
-        }))
-        .collect()
+        .any(|prefix| phase.starts_with(prefix))
 }
 
-fn compare(first: &File, joined: &File) -> Option<String> {
-    let differing = first.mode ^ joined.mode;
-    let differing = match joined.content {
-        // `init` and `join` write these with different functions
-        Content::Certificates(_) | Content::PublicKey(_) => differing & !READ_BY_GROUP_AND_OTHERS,
-        Content::Folder => differing & joined.mode,
-        _ => differing,
+fn find_missing_and_extra_files(nodes: Comparison<'_>) -> Vec<String> {
+    let mut flaws = Vec::new();
+    for path in written_paths(nodes.first) {
+        if path != SUPER_ADMIN && !nodes.joined.files.contains_key(path) {
+            flaws.push(format!("{} is missing", file_name(path)));
+        }
+    }
+    for path in written_paths(nodes.joined) {
+        if !nodes.first.files.contains_key(path) {
+            flaws.push(format!(
+                "has {}, which the first control plane does not have",
+                file_name(path)
+            ));
+        }
+    }
+    flaws
+}
+
+/// The files that kubeadm has written on a node. Folders follow from the files in them, or from the configuration.
+fn written_paths(node: &Inspection) -> impl Iterator<Item = &str> {
+    node.files
+        .iter()
+        .filter(|(_, file)| file.is_new && file.content != Content::Folder)
+        .map(|(path, _)| path.as_str())
+}
+
+fn compare_permissions(first: &File, joined: &File) -> Option<String> {
+    let relevant_bits = match joined.content {
+        // `init` and `join` write these with different functions.
+        Content::Certificates(_) | Content::PublicKey(_) => !READ_BY_GROUP_AND_OTHERS,
+        // A folder may be stricter than on the first control plane.
+        Content::Folder => joined.mode,
+        _ => u32::MAX,
     };
-    if differing != 0 {
-        return Some(format!(
+
+    if (first.mode ^ joined.mode) & relevant_bits != 0 {
+        Some(format!(
             "has mode {:o}, but {:o} on the first control plane",
             joined.mode, first.mode
-        ));
-    }
-    (first.owner != joined.owner).then(|| {
-        format!(
+        ))
+    } else if first.owner != joined.owner {
+        Some(format!(
             "belongs to {}, but to {} on the first control plane",
             joined.owner, first.owner
-        )
-    })
+        ))
+    } else {
+        None
+    }
 }
 
 /// What is wrong with a file even if the first control plane has it too.
-fn check_alone(path: &str, file: &File) -> Option<String> {
+fn check_file_by_itself(path: &str, file: &File) -> Option<String> {
     match &file.content {
         _ if path == SUPER_ADMIN => Some("belongs only on the first control plane".into()),
-        Content::Invalid(why) => Some(format!("is {why}")),
+        Content::Invalid(reason) => Some(format!("is {reason}")),
         Content::PrivateKey(_) | Content::Kubeconfig(_) if file.mode & ACCESS_BY_OTHERS != 0 => {
             Some(format!("holds a secret, and has mode {:o}", file.mode))
         }

@@ -1,12 +1,12 @@
 //! The kubeconfigs of a control plane that has joined lead to the same servers, as the same users, as those of the first one.
 
-use super::comparison::{Comparison, describe_set, file_name};
-use super::same_certificates::{compare, compare_subjects};
+use super::comparison::{Comparison, describe_set_difference, file_name};
+use super::same_certificates::{compare_certificates, compare_subjects};
 use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
 use crate::event::Inspection;
 use crate::event::inspection::{CLUSTER_CA, Content, Kubeconfig};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "same-kubeconfigs",
     wanted: "a joined control plane has kubeconfigs like the first one's",
     evidence: "the server, the CA, the certificate and the names of all other settings in each `/etc/kubernetes/*.conf`",
@@ -14,52 +14,54 @@ pub(super) const ABOUT: About = About {
     inconclusive: "the files or kubeadm's configuration could not be read",
     origin: "a component that uses another node's API server fails with that node",
     needs_inspection: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
-const ADMIN: &str = "/etc/kubernetes/admin.conf";
-const KUBELET: &str = "/etc/kubernetes/kubelet.conf";
+const ADMIN_CONF: &str = "/etc/kubernetes/admin.conf";
+const KUBELET_CONF: &str = "/etc/kubernetes/kubelet.conf";
 
 pub(super) type SameKubeconfigs = AfterJoin<Kubeconfigs>;
 
 pub(super) struct Kubeconfigs;
 
 impl JoinCheck for Kubeconfigs {
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         let nodes = join.comparison()?;
+
         let mut flaws = Vec::new();
-        for file in nodes.files_on_both() {
-            let Some((first, joined)) =
-                kubeconfig(nodes.first, file.path).zip(kubeconfig(nodes.joined, file.path))
-            else {
+        for path in nodes.paths_on_both() {
+            let first = find_kubeconfig(nodes.first, path);
+            let joined = find_kubeconfig(nodes.joined, path);
+            let (Some(first), Some(joined)) = (first, joined) else {
                 continue;
             };
-            let mut of_file = compare_settings(first, joined, nodes);
-            of_file.extend(compare_servers(file.path, first, joined, nodes)?);
-            of_file.extend(compare_users(file.path, first, joined, join)?);
-            flaws.extend(
-                of_file
-                    .into_iter()
-                    .map(|flaw| format!("{} {flaw}", file_name(file.path))),
-            );
+
+            let mut differences = compare_settings(first, joined, nodes);
+            if let Some(difference) = compare_servers(path, first, joined, nodes)? {
+                differences.push(difference);
+            }
+            differences.extend(compare_users(path, first, joined, join)?);
+
+            for difference in differences {
+                flaws.push(format!("{} {difference}", file_name(path)));
+            }
         }
         Ok(flaws)
     }
 }
 
-fn kubeconfig<'a>(node: &'a Inspection, path: &str) -> Option<&'a Kubeconfig> {
-    if let Content::Kubeconfig(kubeconfig) = &node.files.get(path)?.content {
-        Some(kubeconfig)
-    } else {
-        None
+fn find_kubeconfig<'a>(node: &'a Inspection, path: &str) -> Option<&'a Kubeconfig> {
+    match &node.files.get(path)?.content {
+        Content::Kubeconfig(kubeconfig) => Some(kubeconfig),
+        _ => None,
     }
 }
 
 fn compare_settings(first: &Kubeconfig, joined: &Kubeconfig, nodes: Comparison<'_>) -> Vec<String> {
-    let mut flaws = describe_set(&joined.other_settings, &first.other_settings);
-    if !nodes
-        .joined
-        .certificates(CLUSTER_CA)
+    let mut flaws = describe_set_difference(&joined.other_settings, &first.other_settings);
+
+    let cluster_cas = nodes.joined.certificates(CLUSTER_CA);
+    if !cluster_cas
         .iter()
         .any(|ca| joined.authorities.contains(&ca.public_key))
     {
@@ -75,21 +77,32 @@ fn compare_servers(
     joined: &Kubeconfig,
     nodes: Comparison<'_>,
 ) -> Result<Option<String>, Unjudged> {
-    let own_server = format!("https://{}:6443", nodes.joined.address);
-    let uses_endpoint =
-        kubeconfig(nodes.first, ADMIN).is_some_and(|admin| admin.server == first.server);
-    let expected = if path == ADMIN {
+    let expected = if path == ADMIN_CONF {
         first.server.clone()
     } else {
-        nodes.with_own_addresses(&first.server)
+        nodes.with_joined_addresses(&first.server)
     };
+    if joined.server == expected || (path != ADMIN_CONF && nodes.has_version_skew()) {
+        return Ok(None);
+    }
 
-    let is_right = joined.server == expected
-        // in some versions `init` leaves the kubelet with the endpoint, and `join` does not
-        || path == KUBELET && uses_endpoint && [&first.server, &own_server].contains(&&joined.server)
-        || path != ADMIN && nodes.has_version_skew()
-        || uses_endpoint && nodes.has_changed("controlPlaneEndpoint")?;
-    Ok((!is_right).then(|| format!("leads to {}, not to {expected}", joined.server)))
+    let first_uses_endpoint =
+        find_kubeconfig(nodes.first, ADMIN_CONF).is_some_and(|admin| admin.server == first.server);
+    if first_uses_endpoint {
+        // In some versions `init` leaves the kubelet with the endpoint, and `join` does not.
+        let local_server = format!("https://{}:6443", nodes.joined.address);
+        let uses_endpoint_or_local = joined.server == first.server || joined.server == local_server;
+        if (path == KUBELET_CONF && uses_endpoint_or_local)
+            || nodes.has_changed("controlPlaneEndpoint")?
+        {
+            return Ok(None);
+        }
+    }
+
+    Ok(Some(format!(
+        "leads to {}, not to {expected}",
+        joined.server
+    )))
 }
 
 fn compare_users(
@@ -102,9 +115,9 @@ fn compare_users(
         (None, _) => Ok(Vec::new()),
         (Some(_), None) => Ok(vec!["has no client certificate".into()]),
         // the first kubelet has its certificate from kubeadm, and later ones from the controller manager
-        (Some(first), Some(joined)) if path == KUBELET => {
+        (Some(first), Some(joined)) if path == KUBELET_CONF => {
             Ok(compare_subjects(first, joined, join.comparison()?))
         }
-        (Some(first), Some(joined)) => compare(first, joined, join),
+        (Some(first), Some(joined)) => compare_certificates(first, joined, join),
     }
 }

@@ -1,10 +1,10 @@
 //! The kubelet of a control plane that has joined is configured like the first one's.
 
-use super::comparison::{Allowed, Comparison, FieldPath};
+use super::comparison::{AllowedDifferences, Comparison, FieldPath};
 use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
 use crate::event::inspection::{KUBELET_CONFIGS, KUBELET_FLAGS};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "same-kubelet",
     wanted: "a joined control plane's kubelet has the same settings as the first one's",
     evidence: "`config.yaml`, `instance-config.yaml` and `kubeadm-flags.env` in `/var/lib/kubelet`",
@@ -12,7 +12,7 @@ pub(super) const ABOUT: About = About {
     inconclusive: "the files or the cluster's `KubeletConfiguration` could not be read",
     origin: "`init` writes them from its own configuration, `join` from the one in the cluster",
     needs_inspection: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// What kubeadm calls the kubelet's configuration in the name of a patch.
@@ -23,59 +23,63 @@ pub(super) type SameKubelet = AfterJoin<KubeletSettings>;
 pub(super) struct KubeletSettings;
 
 impl JoinCheck for KubeletSettings {
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         let nodes = join.comparison()?;
+
         let mut flaws = Vec::new();
-        for file in nodes.files_on_both() {
-            let mut allowed = match file.path {
+        for path in nodes.paths_on_both() {
+            let mut allowed = match path {
                 KUBELET_FLAGS => allowed_flags(nodes),
-                path if KUBELET_CONFIGS.contains(&path) => allowed_settings(path, nodes)?,
+                _ if KUBELET_CONFIGS.contains(&path) => allowed_settings(path, nodes)?,
                 _ => continue,
             };
             allowed.has_other_defaults = nodes.has_version_skew();
-            flaws.extend(allowed.other_differences(file.path, nodes));
+            flaws.extend(allowed.find_other_differences(path, nodes));
         }
         Ok(flaws)
     }
 }
 
-fn allowed_settings(path: &str, nodes: Comparison<'_>) -> Result<Allowed, Unjudged> {
-    let changed = nodes
-        .changed_kubelet_settings()?
-        .into_iter()
-        .map(|setting| setting.path)
-        .collect();
-    // all nodes get one configuration, with whatever addresses are in it
-    let mut allowed = Allowed {
-        free: changed,
-        fixed: vec![FieldPath::default()],
-        ..Allowed::default()
+fn allowed_settings(path: &str, nodes: Comparison<'_>) -> Result<AllowedDifferences, Unjudged> {
+    let changed_settings = nodes.changed_kubelet_settings()?;
+
+    let mut allowed = AllowedDifferences {
+        free_fields: changed_settings
+            .into_iter()
+            .map(|setting| setting.path)
+            .collect(),
+        // All nodes get one configuration, with whatever addresses are in it.
+        shared_fields: vec![FieldPath::root()],
+        ..AllowedDifferences::default()
     };
     allowed.add_patches(PATCH_TARGET, path, nodes);
     Ok(allowed)
 }
 
-fn allowed_flags(nodes: Comparison<'_>) -> Allowed {
-    let [first, joined] = [nodes.first, nodes.joined].map(|node| &node.inputs.node.kubelet_args);
-    let is_asked_alike = |name: &str| {
-        first
-            .get(name)
-            .map(|value| nodes.with_own_addresses(value))
-            .as_ref()
-            == joined.get(name)
-    };
-    let asked_differently = first
-        .keys()
-        .chain(joined.keys())
-        .map(String::as_str)
-        .filter(|name| !is_asked_alike(name));
+fn allowed_flags(nodes: Comparison<'_>) -> AllowedDifferences {
+    // kubeadm sets the first only on a node that is not called like its host, and takes the second from the image repository.
+    let mut free_fields = vec![
+        flag_path("hostname-override"),
+        flag_path("pod-infra-container-image"),
+    ];
 
-    // kubeadm sets the first only on a node that is not called like its host, and takes the second from the image repository
-    let free = asked_differently.chain(["hostname-override", "pod-infra-container-image"]);
-    Allowed {
-        free: free
-            .map(|name| FieldPath::of(&["command", &format!("--{name}")]))
-            .collect(),
-        ..Allowed::default()
+    let first_args = &nodes.first.inputs.node.kubelet_args;
+    let joined_args = &nodes.joined.inputs.node.kubelet_args;
+    for name in first_args.keys().chain(joined_args.keys()) {
+        let value_if_alike = first_args
+            .get(name)
+            .map(|value| nodes.with_joined_addresses(value));
+        if joined_args.get(name) != value_if_alike.as_ref() {
+            free_fields.push(flag_path(name));
+        }
     }
+
+    AllowedDifferences {
+        free_fields,
+        ..AllowedDifferences::default()
+    }
+}
+
+fn flag_path(name: &str) -> FieldPath {
+    FieldPath::from_segments(&["command", &format!("--{name}")])
 }

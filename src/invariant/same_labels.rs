@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::comparison::{Comparison, describe_set};
+use super::comparison::{Comparison, describe_set_difference};
 use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
 use crate::event::inspection::NodeObject;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "same-labels",
     wanted: "a joined control plane has the same labels and taints as the first one",
     evidence: "the Node objects",
@@ -14,13 +14,13 @@ pub(super) const ABOUT: About = About {
     inconclusive: "a Node object could not be read",
     origin: "without them, ordinary pods run next to etcd, and `kubeadm upgrade` does not find the node",
     needs_inspection: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 const CONTROL_PLANE_LABEL: &str = "node-role.kubernetes.io/control-plane";
 const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane:NoSchedule";
 /// The labels that the phase `mark-control-plane` sets.
-const MARKS: [&str; 2] = [
+const MARKING_LABELS: [&str; 2] = [
     CONTROL_PLANE_LABEL,
     "node.kubernetes.io/exclude-from-external-load-balancers",
 ];
@@ -33,30 +33,27 @@ pub(super) type SameLabels = AfterJoin<LabelsAndTaints>;
 pub(super) struct LabelsAndTaints;
 
 impl JoinCheck for LabelsAndTaints {
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         let nodes = join.comparison()?;
         let first = nodes.first.node_object.as_ref()?;
         let joined = nodes.joined.node_object.as_ref()?;
-        let is_marked = !nodes
-            .skipped_phases()
-            .any(|phase| phase.ends_with("mark-control-plane") || phase == "control-plane-join");
+        let is_marked = !nodes.skipped_phases().any(marks_control_plane);
 
-        let labels = compare_labels(first, joined, nodes, is_marked)
-            .into_iter()
-            .map(|how| format!("its Node {how} among its labels"));
-        let taints = if is_marked {
-            compare_taints(joined, nodes)
-        } else {
-            Vec::new()
-        };
-        Ok(labels
-            .chain(
-                taints
-                    .into_iter()
-                    .map(|how| format!("its Node {how} among its taints")),
-            )
-            .collect())
+        let mut flaws = Vec::new();
+        for difference in compare_labels(first, joined, nodes, is_marked) {
+            flaws.push(format!("its Node {difference} among its labels"));
+        }
+        if is_marked {
+            for difference in compare_taints(joined, nodes) {
+                flaws.push(format!("its Node {difference} among its taints"));
+            }
+        }
+        Ok(flaws)
     }
+}
+
+fn marks_control_plane(phase: &str) -> bool {
+    phase.ends_with("mark-control-plane") || phase == "control-plane-join"
 }
 
 fn compare_labels(
@@ -65,36 +62,53 @@ fn compare_labels(
     nodes: Comparison<'_>,
     is_marked: bool,
 ) -> Vec<String> {
-    let asked = [nodes.first, nodes.joined]
-        .into_iter()
-        .filter_map(|node| node.inputs.node.kubelet_args.get("node-labels"));
-    let asked: BTreeSet<&str> = asked
-        .flat_map(|labels| labels.split(','))
-        .filter_map(|label| label.split('=').next())
+    // Labels that only the joined node has are from other programs, unless they are roles.
+    let roles = joined
+        .labels
+        .keys()
+        .filter(|key| key.starts_with("node-role.kubernetes.io/"));
+    let mut compared_keys: BTreeSet<&str> = first
+        .labels
+        .keys()
+        .chain(roles)
+        .map(String::as_str)
         .collect();
-    let is_compared = |key: &str| {
-        let is_from_kubeadm =
-            first.labels.contains_key(key) || key.starts_with("node-role.kubernetes.io/");
-        is_from_kubeadm
-            && key != HOST_NAME_LABEL
-            && !asked.contains(key)
-            && (is_marked || !MARKS.contains(&key))
-    };
-    let compared = |node: &NodeObject| {
-        node.labels
-            .iter()
-            .filter(|(key, _)| is_compared(key))
-            .map(|(key, value)| label(key, value))
-            .collect()
-    };
 
-    let mut expected: BTreeSet<String> = compared(first);
-    // also if `init` has the same flaw
-    expected.extend(is_marked.then(|| CONTROL_PLANE_LABEL.to_owned()));
-    describe_set(&compared(joined), &expected)
+    compared_keys.remove(HOST_NAME_LABEL);
+    for key in configured_label_keys(nodes) {
+        compared_keys.remove(key);
+    }
+    if !is_marked {
+        compared_keys.retain(|key| !MARKING_LABELS.contains(key));
+    }
+
+    let mut expected = labels_with_keys(first, &compared_keys);
+    // It is required even if `init` has left it out too.
+    if is_marked {
+        expected.insert(CONTROL_PLANE_LABEL.to_owned());
+    }
+    describe_set_difference(&labels_with_keys(joined, &compared_keys), &expected)
 }
 
-fn label(key: &str, value: &str) -> String {
+/// The keys in the `--node-labels` of either node's kubelet.
+fn configured_label_keys(nodes: Comparison<'_>) -> impl Iterator<Item = &str> {
+    [nodes.first, nodes.joined]
+        .into_iter()
+        .filter_map(|node| node.inputs.node.kubelet_args.get("node-labels"))
+        .flat_map(|labels| labels.split(','))
+        .filter_map(|label| label.split('=').next())
+}
+
+/// The node's labels that have one of these keys, as text.
+fn labels_with_keys(node: &NodeObject, keys: &BTreeSet<&str>) -> BTreeSet<String> {
+    node.labels
+        .iter()
+        .filter(|(key, _)| keys.contains(key.as_str()))
+        .map(|(key, value)| describe_label(key, value))
+        .collect()
+}
+
+fn describe_label(key: &str, value: &str) -> String {
     if value.is_empty() {
         key.to_owned()
     } else {
@@ -102,34 +116,33 @@ fn label(key: &str, value: &str) -> String {
     }
 }
 
-/// Each node's own configuration says which taints it gets.
+/// Each node's configuration says which taints it gets, so they are not compared with the first one's.
 fn compare_taints(joined: &NodeObject, nodes: Comparison<'_>) -> Vec<String> {
     let settings = &nodes.joined.inputs.node;
-    let mut expected = settings
-        .taints
-        .clone()
-        .unwrap_or_else(|| [CONTROL_PLANE_TAINT.to_owned()].into());
-    let by_kubelet = settings
-        .kubelet_args
-        .get("register-with-taints")
-        .into_iter()
-        .flat_map(|taints| taints.split(','));
-    expected.extend(
-        by_kubelet
-            .map(|taint| taint.replace("=:", ":"))
-            .filter(|taint| joined.taints.contains(taint)),
-    );
-
-    let lasting = |taints: &BTreeSet<String>| {
-        taints
-            .iter()
-            .filter(|taint| {
-                !CONDITION_TAINTS
-                    .iter()
-                    .any(|prefix| taint.starts_with(prefix))
-            })
-            .cloned()
-            .collect()
+    let mut expected = match &settings.taints {
+        Some(taints) => taints.clone(),
+        None => BTreeSet::from([CONTROL_PLANE_TAINT.to_owned()]),
     };
-    describe_set(&lasting(&joined.taints), &lasting(&expected))
+
+    // The kubelet's taints are allowed, but not required.
+    if let Some(taints) = settings.kubelet_args.get("register-with-taints") {
+        let without_empty_values = taints.split(',').map(|taint| taint.replace("=:", ":"));
+        expected.extend(without_empty_values.filter(|taint| joined.taints.contains(taint)));
+    }
+
+    describe_set_difference(&lasting_taints(&joined.taints), &lasting_taints(&expected))
+}
+
+fn lasting_taints(taints: &BTreeSet<String>) -> BTreeSet<String> {
+    taints
+        .iter()
+        .filter(|taint| !is_condition_taint(taint))
+        .cloned()
+        .collect()
+}
+
+fn is_condition_taint(taint: &str) -> bool {
+    CONDITION_TAINTS
+        .iter()
+        .any(|prefix| taint.starts_with(prefix))
 }

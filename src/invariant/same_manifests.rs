@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::comparison::{Allowed, Comparison, FieldPath};
+use super::comparison::{AllowedDifferences, ChangedSetting, Comparison, FieldPath};
 use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
 use crate::event::inspection::MANIFESTS;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "same-manifests",
     wanted: "a joined control plane has the same static pods as the first one",
     evidence: "the manifests of etcd, the API server, the controller manager and the scheduler, field by field",
@@ -14,7 +14,7 @@ pub(super) const ABOUT: About = About {
     inconclusive: "the files or kubeadm's configuration could not be read",
     origin: "`init` and `join` write them with different code",
     needs_inspection: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 pub(super) type SameManifests = AfterJoin<Manifests>;
@@ -47,7 +47,7 @@ const STATIC_PODS: [StaticPod; 4] = [
 ];
 
 /// Settings of the `ClusterConfiguration` that do not show in any manifest.
-const ELSEWHERE: [&str; 8] = [
+const SETTINGS_NOT_IN_MANIFESTS: [&str; 8] = [
     "apiVersion",
     "caCertificateValidityPeriod",
     "certificateValidityPeriod",
@@ -59,16 +59,15 @@ const ELSEWHERE: [&str; 8] = [
 ];
 
 impl JoinCheck for Manifests {
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         let nodes = join.comparison()?;
+
         let mut flaws = Vec::new();
         for pod in &STATIC_PODS {
-            let path = pod.path();
-            if nodes.files_on_both().any(|file| file.path == path) {
-                flaws.extend(
-                    pod.allowed_differences(nodes)?
-                        .other_differences(&path, nodes),
-                );
+            let manifest = pod.manifest_path();
+            if nodes.paths_on_both().any(|path| path == manifest) {
+                let allowed = pod.allowed_differences(nodes)?;
+                flaws.extend(allowed.find_other_differences(&manifest, nodes));
             }
         }
         Ok(flaws)
@@ -76,87 +75,96 @@ impl JoinCheck for Manifests {
 }
 
 impl StaticPod {
-    fn path(&self) -> String {
+    fn manifest_path(&self) -> String {
         format!("{MANIFESTS}/{}.yaml", self.name)
     }
 
-    fn container(&self) -> FieldPath {
-        FieldPath::of(&["spec", "containers", self.name])
+    fn container_field(&self, key: &str) -> FieldPath {
+        FieldPath::from_segments(&["spec", "containers", self.name, key])
     }
 
     fn flag(&self, name: &str) -> FieldPath {
-        self.container().and("command").and(&format!("--{name}"))
+        self.container_field("command").join(&format!("--{name}"))
     }
 
-    fn allowed_differences(&self, nodes: Comparison<'_>) -> Result<Allowed, Unjudged> {
-        let mut allowed = Allowed {
+    fn allowed_differences(&self, nodes: Comparison<'_>) -> Result<AllowedDifferences, Unjudged> {
+        let mut allowed = AllowedDifferences {
+            // The invariant `initial-cluster` judges these.
+            free_fields: vec![
+                self.flag("initial-cluster"),
+                self.flag("initial-cluster-state"),
+            ],
+            shared_fields: self.configured_fields(nodes.joined.inputs.cluster.as_ref()?),
+            changed_values: Vec::new(),
             has_other_defaults: nodes.has_version_skew(),
-            ..Allowed::default()
         };
-        // the invariant `initial-cluster` judges these
-        allowed
-            .free
-            .extend(["initial-cluster", "initial-cluster-state"].map(|name| self.flag(name)));
+
         if nodes.first.inputs.node.health_check_timeout
             != nodes.joined.inputs.node.health_check_timeout
         {
-            allowed
-                .free
-                .push(self.container().and("startupProbe").and("failureThreshold"));
+            let threshold = self
+                .container_field("startupProbe")
+                .join("failureThreshold");
+            allowed.free_fields.push(threshold);
         }
-        allowed.add_patches(self.name, &self.path(), nodes);
-        allowed
-            .fixed
-            .extend(self.configured_fields(nodes.joined.inputs.cluster.as_ref()?));
 
+        allowed.add_patches(self.name, &self.manifest_path(), nodes);
         for setting in nodes.changed_cluster_settings()? {
-            let segments = setting.path.segments();
-            let is_about_another_pod = STATIC_PODS
-                .iter()
-                .any(|pod| pod.name != self.name && segments.starts_with(pod.section));
-            match segments.strip_prefix(self.section).unwrap_or(&segments) {
-                _ if is_about_another_pod => {}
-                [key, ..] if ELSEWHERE.contains(key) || key.ends_with("SANs") => {}
-                ["extraArgs", name, ..] => allowed.free.push(self.flag(name)),
-                ["extraEnvs", name, ..] => allowed.free.push(self.container().and("env").and(name)),
-                ["extraVolumes", name, ..] => {
-                    allowed.free.extend([
-                        FieldPath::of(&["spec", "volumes", name]),
-                        self.container().and("volumeMounts").and(name),
-                    ]);
-                }
-                // versions, images, networks, folders and feature gates, which show in several places
-                _ => {
-                    allowed.has_other_defaults = true;
-                    allowed.changed_values.extend(
-                        setting
-                            .values
-                            .into_iter()
-                            .filter(|value| !["", "true", "false"].contains(&value.as_str())),
-                    );
-                }
-            }
+            self.allow_changed_setting(setting, &mut allowed);
         }
         Ok(allowed)
+    }
+
+    /// Allows what follows from a change of the `ClusterConfiguration` since `init`.
+    fn allow_changed_setting(&self, setting: ChangedSetting, allowed: &mut AllowedDifferences) {
+        let segments = setting.path.segments();
+        let is_for_another_pod = STATIC_PODS
+            .iter()
+            .any(|pod| pod.name != self.name && segments.starts_with(pod.section));
+        if is_for_another_pod {
+            return;
+        }
+
+        match segments.strip_prefix(self.section).unwrap_or(&segments) {
+            [key, ..] if SETTINGS_NOT_IN_MANIFESTS.contains(key) || key.ends_with("SANs") => {}
+            ["extraArgs", name, ..] => allowed.free_fields.push(self.flag(name)),
+            ["extraEnvs", name, ..] => allowed
+                .free_fields
+                .push(self.container_field("env").join(name)),
+            ["extraVolumes", name, ..] => {
+                let volume = FieldPath::from_segments(&["spec", "volumes", name]);
+                let mount = self.container_field("volumeMounts").join(name);
+                allowed.free_fields.extend([volume, mount]);
+            }
+            // Versions, images, networks, folders and feature gates show in several places.
+            _ => {
+                let distinctive_values = setting
+                    .values
+                    .into_iter()
+                    .filter(|value| !matches!(value.as_str(), "" | "true" | "false"));
+                allowed.changed_values.extend(distinctive_values);
+                allowed.has_other_defaults = true;
+            }
+        }
     }
 
     /// The flags and variables that the `ClusterConfiguration` sets.
     fn configured_fields(&self, cluster: &Value) -> Vec<FieldPath> {
         let section = self.section.iter().fold(cluster, |value, key| &value[key]);
-        let names: Vec<&str> = match &section["extraArgs"] {
-            // v1beta3
-            Value::Object(args) => args.keys().map(String::as_str).collect(),
-            args => args
-                .as_array()
-                .into_iter()
-                .flatten()
-                .filter_map(|arg| arg["name"].as_str())
-                .collect(),
-        };
-        names
-            .into_iter()
-            .map(|name| self.flag(name))
-            .chain([self.container().and("env")])
-            .collect()
+
+        let mut fields = vec![self.container_field("env")];
+        for name in argument_names(&section["extraArgs"]) {
+            fields.push(self.flag(name));
+        }
+        fields
+    }
+}
+
+/// `extraArgs` is a map in v1beta3, and a list of names and values in later versions.
+fn argument_names(extra_args: &Value) -> Vec<&str> {
+    match extra_args {
+        Value::Object(args) => args.keys().map(String::as_str).collect(),
+        Value::Array(args) => args.iter().filter_map(|arg| arg["name"].as_str()).collect(),
+        _ => Vec::new(),
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{About, AfterJoin, InspectedJoin, JoinCheck, Unjudged};
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "serves-writes",
     wanted: "a joined control plane's API server and its etcd each serve a write",
     evidence: "a write of the key `joinder/probe` to its member, and of the ConfigMap `joinder-probe` to its API server, with its own credentials",
@@ -10,7 +10,7 @@ pub(super) const ABOUT: About = About {
     inconclusive: "the node could not be asked, or there was no answer on a busy machine",
     origin: "`/readyz` does not write, and a load balancer hides one API server that cannot",
     needs_inspection: true,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 pub(super) type ServesWrites = AfterJoin<Writes>;
@@ -18,15 +18,19 @@ pub(super) type ServesWrites = AfterJoin<Writes>;
 pub(super) struct Writes;
 
 impl JoinCheck for Writes {
-    fn flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
+    fn find_flaws(join: &InspectedJoin<'_>) -> Result<Vec<String>, Unjudged> {
         let probes = join.probes()?;
+
         let mut unanswered = Vec::new();
-        if let (Ok(()), Err(why)) = (join.require_member(), &probes.etcd_write) {
-            unanswered.push(format!("its etcd does not serve a write: {why}"));
+        if !join.context.setup.has_external_etcd
+            && let Err(error) = &probes.etcd_write
+        {
+            unanswered.push(format!("its etcd does not serve a write: {error}"));
         }
-        if let Err(why) = &probes.api_write {
-            unanswered.push(format!("its API server does not serve a write: {why}"));
+        if let Err(error) = &probes.api_write {
+            unanswered.push(format!("its API server does not serve a write: {error}"));
         }
+
         if unanswered.is_empty() {
             Ok(Vec::new())
         } else {

@@ -12,14 +12,14 @@ use super::Invariant;
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Invariants {
     /// A violation stops the ordinary tasks immediately; with `false` it only fails the case at its end. Default: true.
-    #[serde(default = "yes")]
+    #[serde(default = "default_fail_fast")]
     pub fail_fast: bool,
     /// Invariants that are not checked.
     #[serde(default)]
     pub off: Vec<Invariant>,
 }
 
-fn yes() -> bool {
+fn default_fail_fast() -> bool {
     true
 }
 
@@ -42,24 +42,21 @@ impl Invariants {
     }
 
     /// The invariants that are checked, in the order of the documentation.
+    // RENAME: enabled
     pub fn on(&self) -> impl Iterator<Item = Invariant> {
         Invariant::ALL
             .into_iter()
-            .filter(|one| !self.off.contains(one))
+            .filter(|invariant| !self.off.contains(invariant))
     }
 
     /// Do control planes have to be inspected?
     pub fn need_inspections(&self) -> bool {
-        self.on().any(|one| one.about().needs_inspection)
+        self.on()
+            .any(|invariant| invariant.about().needs_inspection)
     }
 }
 
 impl Invariant {
-    /// Its name in files.
-    pub fn as_str(self) -> &'static str {
-        self.title().rsplit(' ').next().unwrap_or_default()
-    }
-
     /// Its name in verdicts, with its number if it has one.
     pub fn title(self) -> &'static str {
         self.about().title
@@ -70,10 +67,18 @@ impl JsonSchema for Invariant {
     fn schema_name() -> Cow<'static, str> {
         "Invariant".into()
     }
+
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let one = |one: Self| json_schema!({"type": "string", "const": one.as_str(), "description": one.about().wanted});
-        json_schema!({"description": "One invariant", "oneOf": Self::ALL.map(one)})
+        json_schema!({"description": "One invariant", "oneOf": Self::ALL.map(schema_of_name)})
     }
+}
+
+fn schema_of_name(invariant: Invariant) -> Schema {
+    json_schema!({
+        "type": "string",
+        "const": invariant.as_str(),
+        "description": invariant.about().wanted,
+    })
 }
 
 #[cfg(test)]
@@ -81,10 +86,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_word_in_files_is_the_one_in_verdicts() {
-        for one in Invariant::ALL {
-            assert_eq!(serde_json::to_value(one).expect("json"), one.as_str());
+    fn the_name_in_workflows_is_the_one_in_verdicts() {
+        for invariant in Invariant::ALL {
+            assert_eq!(
+                serde_json::to_value(invariant).expect("json"),
+                invariant.as_str()
+            );
+            assert_eq!(
+                invariant.title().rsplit(' ').next(),
+                Some(invariant.as_str())
+            );
         }
+    }
+
+    #[test]
+    fn all_are_enabled_by_default() {
         assert_eq!(Invariants::default().on().count(), Invariant::ALL.len());
         assert_eq!(Invariants::none().on().count(), 0);
     }

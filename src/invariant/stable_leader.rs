@@ -2,223 +2,287 @@
 
 use std::time::Duration;
 
-use super::{About, End, Rule, Shown, View, leader};
-use crate::event::{Entry, Event};
+use super::samples::names_leader;
+use super::{About, Rule, RuleContext, RuleResult, Violation};
+use crate::event::{Entry, EtcdSample, Event};
+use crate::state::ClusterState;
 use crate::sys::clock::Stamp;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "stable-leader",
     wanted: "the leader changes only if a member or a fault gave cause, and at most once more for each join",
     evidence: "the highest term in which a voter names a leader",
     tolerance: "a cause counts from 15 s before to 3 s after the change: a member that stopped or started answering, a voter that never started, a reset, a fault",
     inconclusive: "no voter named a leader",
     origin: "joins were measured to change no leader; kubeadm's own tests allow one change",
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// How long after a change its cause may be observed.
-const AFTER: Duration = Duration::from_secs(3);
+const CAUSE_MARGIN_AFTER: Duration = Duration::from_secs(3);
 /// How long before a change its cause may be: the election timeout is 1 s, and several elections may fail with split votes.
-const BEFORE: Duration = Duration::from_secs(15);
+const CAUSE_MARGIN_BEFORE: Duration = Duration::from_secs(15);
 
-/// When the leader changed, the change in words, and the event that shows it.
-type Change = (Stamp, String, u64);
-
-/// The highest term, and unexplained changes.
 #[derive(Default)]
 pub(super) struct StableLeader {
-    term: Option<u64>,
-    changes: usize,
+    highest_term: Option<Term>,
+    change_count: usize,
     /// Changes whose cause may still be observed.
-    open: Vec<Change>,
-    unexplained: Vec<Change>,
-    last: Vec<u64>,
+    recent_changes: Vec<LeaderChange>,
+    unexplained_changes: Vec<LeaderChange>,
+}
+
+/// A term, and the event that first showed its leader.
+#[derive(Clone, Copy)]
+struct Term {
+    number: u64,
+    seq: u64,
+}
+
+struct LeaderChange {
+    time: Stamp,
+    description: String,
+    seq: u64,
 }
 
 impl Rule for StableLeader {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
         if entry.event.begins_cluster() {
             *self = Self::default();
         }
         let Event::Etcd { node, sample } = &entry.event else {
-            return None;
+            return Ok(());
         };
-        self.settle(view, sample.seen);
-        if self.unexplained.len() > view.joins {
-            let each: Vec<&str> = self
-                .unexplained
-                .iter()
-                .map(|(_, what, _)| what.as_str())
-                .collect();
-            let joins = if view.has_kubeadm {
-                "joins"
-            } else {
-                "members added or promoted"
-            };
-            let saw = format!(
-                "{}; no cause was observed, with {} {joins} so far",
-                each.join(", "),
-                view.joins
-            );
-            return Some(Shown::new(
-                saw,
-                self.unexplained
-                    .iter()
-                    .map(|(.., seq)| *seq)
-                    .collect::<Vec<_>>(),
-            ));
+
+        self.decide_due_changes(sample.seen, context.state);
+        if self.unexplained_changes.len() > context.state.joins {
+            return Err(self.too_many_changes(context.state));
         }
-        let (term, leader) = leader(sample)
-            .filter(|_| sample.status.as_ref().is_some_and(|status| !status.learner))?;
-        if self.term.is_none_or(|highest| term > highest) {
-            if let Some(before) = self.term.replace(term) {
-                self.changes += 1;
-                self.open.push((
-                    sample.seen,
-                    format!("{leader} became leader in term {term}, after term {before}, according to {node}"),
-                    entry.seq,
-                ));
-            }
-            self.last = vec![entry.seq];
-        }
-        None
+
+        self.record_term(node, sample, entry.seq);
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        if self.term.is_none() {
-            return view.without_answers("no voter named a leader");
-        }
-        let open = self.open.iter().filter(|(at, ..)| !explained(*at, view));
-        let without: Vec<&str> = self
-            .unexplained
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        let Some(term) = self.highest_term else {
+            return context.result_without_answers("no voter named a leader");
+        };
+
+        let recent_without_cause = self
+            .recent_changes
             .iter()
-            .chain(open)
-            .map(|(_, what, _)| what.as_str())
+            .filter(|change| !change.has_cause(context.state));
+        let without_cause: Vec<&LeaderChange> = self
+            .unexplained_changes
+            .iter()
+            .chain(recent_without_cause)
             .collect();
-        if without.len() > view.joins {
-            return End::Broken(Shown::new(without.join(", "), self.last.clone()));
+        if without_cause.len() > context.state.joins {
+            return RuleResult::Violated(Violation::new(
+                describe_changes(without_cause),
+                [term.seq],
+            ));
         }
-        let words = match self.changes {
+
+        let actual = match self.change_count {
             0 => "one leader all the time".to_owned(),
-            n => format!(
-                "{n} changes, {} without a cause that was seen",
-                without.len()
+            count => format!(
+                "{count} changes, {} without a cause that was seen",
+                without_cause.len()
             ),
         };
-        End::Held(Shown::new(words, self.last.clone()))
+        RuleResult::held(actual, [term.seq])
     }
 }
 
 impl StableLeader {
-    /// Decides about changes whose causes would have been observed by now.
-    fn settle(&mut self, view: &View, now: Stamp) {
-        let due = self
-            .open
-            .extract_if(.., |(at, ..)| now.since(*at) >= view.extended(AFTER));
-        self.unexplained
-            .extend(due.filter(|(at, ..)| !explained(*at, view)));
+    /// Decides about the changes whose causes would have been observed by now.
+    fn decide_due_changes(&mut self, now: Stamp, state: &ClusterState) {
+        let margin = state.extended(CAUSE_MARGIN_AFTER);
+        for change in self
+            .recent_changes
+            .extract_if(.., |change| now.since(change.time) >= margin)
+        {
+            if !change.has_cause(state) {
+                self.unexplained_changes.push(change);
+            }
+        }
+    }
+
+    /// Records a change if a voter names the leader of a higher term than any before.
+    fn record_term(&mut self, node: &str, sample: &EtcdSample, seq: u64) {
+        let Some(status) = &sample.status else {
+            return;
+        };
+        let is_new_term = self
+            .highest_term
+            .is_none_or(|highest| status.term > highest.number);
+        if status.learner || !names_leader(status) || !is_new_term {
+            return;
+        }
+
+        if let Some(previous) = self.highest_term {
+            let description = format!(
+                "{} became leader in term {}, after term {}, according to {node}",
+                status.leader, status.term, previous.number
+            );
+            self.recent_changes.push(LeaderChange {
+                time: sample.seen,
+                description,
+                seq,
+            });
+            self.change_count += 1;
+        }
+        self.highest_term = Some(Term {
+            number: status.term,
+            seq,
+        });
+    }
+
+    fn too_many_changes(&self, state: &ClusterState) -> Violation {
+        let changes = describe_changes(&self.unexplained_changes);
+        let unit = if state.has_kubeadm {
+            "joins"
+        } else {
+            "members added or promoted"
+        };
+        let actual = format!(
+            "{changes}; no cause was observed, with {} {unit} so far",
+            state.joins
+        );
+
+        let evidence: Vec<u64> = self
+            .unexplained_changes
+            .iter()
+            .map(|change| change.seq)
+            .collect();
+        Violation::new(actual, evidence)
     }
 }
 
-fn explained(at: Stamp, view: &View) -> bool {
-    view.last_unsettled().is_some_and(|disturbed| {
-        disturbed.mono >= at.mono || at.since(disturbed) <= view.extended(BEFORE)
-    })
+impl LeaderChange {
+    /// Whether etcd was disturbed shortly before the change, or since.
+    fn has_cause(&self, state: &ClusterState) -> bool {
+        state.last_unsettled().is_some_and(|disturbed| {
+            self.time.since(disturbed) <= state.extended(CAUSE_MARGIN_BEFORE)
+        })
+    }
+}
+
+fn describe_changes<'a>(changes: impl IntoIterator<Item = &'a LeaderChange>) -> String {
+    let descriptions: Vec<&str> = changes
+        .into_iter()
+        .map(|change| change.description.as_str())
+        .collect();
+    descriptions.join(", ")
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::{EventFixture, time};
     use crate::event::{Moment, Verdict};
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
+
+    const INVARIANT: Invariant = Invariant::StableLeader;
 
     #[test]
-    fn a_change_is_explained_by_a_member_that_went_and_once_by_each_join() {
-        const ONE: Invariant = Invariant::StableLeader;
-        let all = |tale: EventFixture, term, leader| {
-            tale.leads(1, term, leader)
-                .leads(2, term, leader)
-                .leads(3, term, leader)
-        };
-        let (verdict, saw) = time(all(EventFixture::of_three(), 8, 2), 5).judged(ONE);
+    fn a_change_without_a_cause_breaks_it() {
+        let stable = EventFixture::three_voters().sample_for(1);
         assert_eq!(
-            (verdict, saw.as_str()),
-            (
-                Verdict::Fail,
-                "2 became leader in term 8, after term 7, according to cp-1; no cause was observed, with 0 members added or promoted so far"
-            )
+            stable.judge(INVARIANT),
+            (Verdict::Pass, "one leader all the time".into())
         );
-        let gone = time(all(EventFixture::of_three().down(1), 9, 2), 5);
+
+        let changed = EventFixture::three_voters().all_follow(8, 2).sample_for(5);
+        let actual = "2 became leader in term 8, after term 7, according to cp-1; \
+                      no cause was observed, with 0 members added or promoted so far";
+        assert_eq!(changed.judge(INVARIANT), (Verdict::Fail, actual.into()));
+    }
+
+    #[test]
+    fn a_member_that_stops_or_returns_explains_a_change() {
+        let stopped = EventFixture::three_voters()
+            .does_not_answer(1)
+            .all_follow(9, 2)
+            .sample_for(5);
         assert_eq!(
-            gone.judged(ONE),
+            stopped.judge(INVARIANT),
             (
                 Verdict::Pass,
                 "1 changes, 0 without a cause that was seen".into()
             )
         );
-        let half = time(all(EventFixture::of_three().nameless_voter(1, 4), 8, 2), 5);
+
+        let observed_later = EventFixture::three_voters()
+            .all_follow(8, 2)
+            .lists_voters(2, &[1, 2, 3])
+            .wait_ms(800)
+            .does_not_answer(1)
+            .sample_for(5);
+        assert_eq!(observed_later.verdict(INVARIANT), Verdict::Pass);
+
+        let rebooted = EventFixture::three_voters()
+            .does_not_answer(1)
+            .wait_ms(60_000)
+            .lists_voters(1, &[1, 2, 3])
+            .all_follow(9, 2)
+            .sample_for(5);
+        assert_eq!(rebooted.verdict(INVARIANT), Verdict::Pass);
+    }
+
+    #[test]
+    fn a_voter_that_has_not_started_explains_a_change() {
+        let just_added = EventFixture::three_voters()
+            .lists_nameless_voter(1, 4)
+            .all_follow(8, 2)
+            .sample_for(5);
+        assert_eq!(just_added.verdict(INVARIANT), Verdict::Pass);
+
+        // Until it starts, the other voter has no quorum.
+        let started_late = EventFixture::new(2)
+            .follows(1, 2, 1)
+            .lists_voters(1, &[1])
+            .lists_nameless_voter(1, 2)
+            .wait_ms(60_000)
+            .follows(1, 3, 1)
+            .lists_voters(1, &[1, 2])
+            .sample_for(5);
+        assert_eq!(started_late.verdict(INVARIANT), Verdict::Pass);
+    }
+
+    #[test]
+    fn each_join_allows_one_change() {
+        let once = EventFixture::three_voters()
+            .starts_kubeadm(3, "join")
+            .all_follow(8, 2)
+            .sample_for(5);
         assert_eq!(
-            half.judged(ONE).0,
-            Verdict::Pass,
-            "quorum counted on a voter that had not started"
-        );
-        // the loss of the leader was observed later
-        let later = all(EventFixture::of_three(), 8, 2)
-            .looks(2, &[1, 2, 3])
-            .wait(800)
-            .down(1);
-        assert_eq!(time(later, 5).judged(ONE).0, Verdict::Pass);
-        let join = time(all(EventFixture::of_three().kubeadm(3, "join"), 8, 2), 5);
-        assert_eq!(
-            join.clone().judged(ONE),
+            once.clone().judge(INVARIANT),
             (
                 Verdict::Pass,
                 "1 changes, 1 without a cause that was seen".into()
             )
         );
-        assert_eq!(
-            time(all(join, 9, 1), 5).judged(ONE).0,
-            Verdict::Fail,
-            "once"
-        );
-        // a member that returns after a long time, such as a rebooted node
-        let back = all(
-            EventFixture::of_three()
-                .down(1)
-                .wait(60_000)
-                .looks(1, &[1, 2, 3]),
-            9,
-            2,
-        );
-        assert_eq!(time(back, 5).judged(ONE).0, Verdict::Pass);
-        // only etcd: a voter that is not running costs the other one its quorum, and adding a learner counts as a join
-        let unstarted = EventFixture::new(2)
-            .leads(1, 2, 1)
-            .looks(1, &[1])
-            .nameless_voter(1, 2)
-            .wait(60_000);
-        assert_eq!(
-            time(unstarted.leads(1, 3, 1).looks(1, &[1, 2]), 5)
-                .judged(ONE)
-                .0,
-            Verdict::Pass
-        );
-        let grown = all(EventFixture::of_three().moment(3, Moment::Announced), 8, 2);
-        assert_eq!(time(grown.clone(), 5).judged(ONE).0, Verdict::Pass);
-        assert_eq!(
-            time(all(time(grown.clone(), 5), 9, 1), 5).judged(ONE).0,
-            Verdict::Fail,
-            "once"
-        );
-        let promoted = all(time(grown, 5).moment(3, Moment::Promoted), 9, 1);
-        assert_eq!(
-            time(promoted, 5).judged(ONE).0,
-            Verdict::Pass,
-            "and once for its promotion"
-        );
-        assert_eq!(
-            time(EventFixture::of_three(), 1).judged(ONE),
-            (Verdict::Pass, "one leader all the time".into())
-        );
+
+        let twice = once.all_follow(9, 1).sample_for(5);
+        assert_eq!(twice.verdict(INVARIANT), Verdict::Fail);
+    }
+
+    #[test]
+    fn without_kubernetes_adding_and_promoting_a_learner_each_allow_one_change() {
+        let once = EventFixture::three_voters()
+            .reaches(3, Moment::Announced)
+            .all_follow(8, 2)
+            .sample_for(5);
+        assert_eq!(once.clone().verdict(INVARIANT), Verdict::Pass);
+
+        let twice = once.clone().all_follow(9, 1).sample_for(5);
+        assert_eq!(twice.verdict(INVARIANT), Verdict::Fail);
+
+        let after_promotion = once
+            .reaches(3, Moment::Promoted)
+            .all_follow(9, 1)
+            .sample_for(5);
+        assert_eq!(after_promotion.verdict(INVARIANT), Verdict::Pass);
     }
 }

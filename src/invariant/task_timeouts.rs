@@ -1,27 +1,26 @@
 //! I11: each task ends by itself within its limit, except tasks whose failure is ignored or known.
 
-use super::{About, End, Rule, Shown, View};
+use super::{About, Rule, RuleContext, RuleResult, Violation};
 use crate::event::{Entry, Event, Outcome};
 use crate::sys::clock::human;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I11 limits",
     wanted: "every task ends by itself within its `timeout`",
     evidence: "how the tasks ended, except those whose failure is ignored or known",
     origin: "k3s-io/k3s#12794",
     ends_tasks: false,
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
-/// How many tasks ended.
 #[derive(Default)]
-pub(super) struct Limits {
-    ended: u64,
-    last: u64,
+pub(super) struct TaskTimeouts {
+    ended_count: u64,
+    last_ended_seq: u64,
 }
 
-impl Rule for Limits {
-    fn apply(&mut self, entry: &Entry, _: &View) -> Option<Shown> {
+impl Rule for TaskTimeouts {
+    fn apply(&mut self, entry: &Entry, _: &RuleContext) -> Result<(), Violation> {
         let Event::TaskFinished {
             name,
             outcome,
@@ -29,28 +28,30 @@ impl Rule for Limits {
             ..
         } = &entry.event
         else {
-            return None;
+            return Ok(());
         };
+
         match outcome {
-            Outcome::TimedOut { limit } if *counts => Some(Shown::new(
-                format!("task {name:?} was ended at its limit of {}", human(*limit)),
-                [entry.seq],
-            )),
-            Outcome::Skipped { .. } => None,
+            Outcome::TimedOut { limit } if *counts => {
+                let actual = format!("task {name:?} was ended at its limit of {}", human(*limit));
+                return Err(Violation::new(actual, [entry.seq]));
+            }
+            Outcome::Skipped { .. } => {}
             _ => {
-                (self.ended, self.last) = (self.ended + 1, entry.seq);
-                None
+                self.ended_count += 1;
+                self.last_ended_seq = entry.seq;
             }
         }
+        Ok(())
     }
 
-    fn end(&self, _: &View) -> End {
-        match self.ended {
-            0 => End::NotApplicable("no task ended".into()),
-            ended => End::Held(Shown::new(
-                format!("{ended} tasks ended, none that counts at its limit"),
-                [self.last],
-            )),
+    fn finish(&self, _: &RuleContext) -> RuleResult {
+        match self.ended_count {
+            0 => RuleResult::NotApplicable("no task ended".into()),
+            count => RuleResult::held(
+                format!("{count} tasks ended, none that counts at its limit"),
+                [self.last_ended_seq],
+            ),
         }
     }
 }
@@ -59,34 +60,36 @@ impl Rule for Limits {
 mod tests {
     use std::time::Duration;
 
-    use super::super::fixture::EventFixture;
     use crate::event::{Outcome, Verdict};
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
+
+    const TIMED_OUT: Outcome = Outcome::TimedOut {
+        limit: Duration::from_mins(5),
+    };
+
+    fn judge_task(outcome: Outcome, counts: bool) -> (Verdict, String) {
+        EventFixture::new(1)
+            .ends_task("join", outcome, counts)
+            .judge(Invariant::Limits)
+    }
 
     #[test]
     fn a_task_that_had_to_be_ended_breaks_it_unless_that_is_ignored() {
-        let late = || Outcome::TimedOut {
-            limit: Duration::from_mins(5),
-        };
-        let judged = |outcome, counts| {
-            EventFixture::new(1)
-                .task("join", outcome, counts)
-                .judged(Invariant::Limits)
-        };
         assert_eq!(
-            judged(late(), true),
+            judge_task(TIMED_OUT, true),
             (
                 Verdict::Fail,
                 "task \"join\" was ended at its limit of 5m".into()
             )
         );
-        assert_eq!(judged(late(), false).0, Verdict::Pass);
+        assert_eq!(judge_task(TIMED_OUT, false).0, Verdict::Pass);
         assert_eq!(
-            judged(Outcome::Failed { reason: "x".into() }, true).0,
+            judge_task(Outcome::Failed { reason: "x".into() }, true).0,
             Verdict::Pass
         );
         assert_eq!(
-            EventFixture::new(1).judged(Invariant::Limits).0,
+            EventFixture::new(1).verdict(Invariant::Limits),
             Verdict::NotApplicable
         );
     }

@@ -2,178 +2,196 @@
 
 use std::time::Duration;
 
-use super::{About, End, Rule, Shown, View};
+use super::samples::contains_voter;
+use super::{About, Rule, RuleContext, RuleResult, Violation};
 use crate::event::upstream::etcd::quorum;
 use crate::event::{CallEnd, ClientCall, Entry, Event, Op};
+use crate::state::ClusterState;
 use crate::sys::clock::{Stamp, human};
+use crate::sys::time_range::TimeRange;
 
-pub(super) const ABOUT: About = About {
+pub(super) const INFO: About = About {
     title: "I6 write-gap",
     wanted: "with a quorum, a write is acknowledged at least every 5s; every 10s while the second voter joins",
     evidence: "calls of joinder's own clients, and the members' statuses",
     tolerance: "counted from the latest of: the first write that waits, the last acknowledgement, 5 s after a member was away, a reset or a fault",
     inconclusive: "the clients ran, and no write was acknowledged",
     origin: "with two voters instead of one, every write needs both",
-    ..About::USUAL
+    ..About::DEFAULTS
 };
 
 /// Maximum time without an acknowledgement from any voter: an unexpected election takes one to two seconds.
-const BOUND: Duration = Duration::from_secs(5);
+const MAX_GAP: Duration = Duration::from_secs(5);
 /// The same while the second voter joins: after its promotion, every write needs it.
-const SECOND: Duration = Duration::from_secs(10);
+const MAX_GAP_AT_SECOND_VOTER: Duration = Duration::from_secs(10);
 /// Additional time for an election after an outage of a member or a fault.
-const SETTLE: Duration = Duration::from_secs(5);
+const SETTLE_TIME: Duration = Duration::from_secs(5);
 
-/// The time since the last acknowledgement.
 #[derive(Default)]
 pub(super) struct WriteGap {
-    /// When the last acknowledgement came.
-    last: Option<(Stamp, u64)>,
-    /// When the first write after it was sent; without load nothing waits.
-    waits: Option<Stamp>,
-    /// When the quorum was last lost.
-    no_quorum: Option<Stamp>,
-    voters: usize,
-    /// When the second voter was promoted.
-    second: Option<Stamp>,
-    acknowledged: u64,
-    longest: (Duration, Vec<u64>),
+    last_acknowledgement: Option<Acknowledgement>,
+    /// When the first write since the last acknowledgement was sent.
+    waiting_since: Option<Stamp>,
+    last_without_quorum: Option<Stamp>,
+    voter_count: usize,
+    second_voter_promoted: Option<Stamp>,
+    acknowledged_count: u64,
+    longest_gap: Duration,
+    longest_gap_evidence: Vec<u64>,
+}
+
+#[derive(Clone, Copy)]
+struct Acknowledgement {
+    time: Stamp,
+    seq: u64,
 }
 
 impl Rule for WriteGap {
-    fn apply(&mut self, entry: &Entry, view: &View) -> Option<Shown> {
-        if let Event::Etcd { .. } = &entry.event {
-            self.quorum(view);
+    fn apply(&mut self, entry: &Entry, context: &RuleContext) -> Result<(), Violation> {
+        match &entry.event {
+            Event::Etcd { .. } => self.track_quorum(context.state),
+            Event::Called { call } if call.op == Op::Write => {
+                self.check_write(call, entry.seq, context.state)?;
+            }
+            _ => {}
         }
-        let Event::Called { call } = &entry.event else {
-            return None;
-        };
-        if call.op == Op::Write {
-            self.call(call, entry.seq, view)
-        } else {
-            None
-        }
+        Ok(())
     }
 
-    fn end(&self, view: &View) -> End {
-        if self.acknowledged == 0 {
-            return if view.setup.has_load {
-                view.without_answers("no client's write was acknowledged")
-            } else {
-                End::NotApplicable("`load` is off".into())
-            };
-        }
-        let (longest, evidence) = &self.longest;
-        End::Held(Shown::new(
-            format!(
+    fn finish(&self, context: &RuleContext) -> RuleResult {
+        if self.acknowledged_count > 0 {
+            let actual = format!(
                 "{} writes, at most {} between two",
-                self.acknowledged,
-                human(*longest)
-            ),
-            evidence.clone(),
-        ))
+                self.acknowledged_count,
+                human(self.longest_gap)
+            );
+            RuleResult::held(actual, self.longest_gap_evidence.clone())
+        } else if context.setup.has_load {
+            context.result_without_answers("no client's write was acknowledged")
+        } else {
+            RuleResult::NotApplicable("`load` is off".into())
+        }
     }
 }
 
 impl WriteGap {
-    fn quorum(&mut self, view: &View) {
-        let Some(list) = view.latest() else {
-            self.no_quorum = Some(view.now);
+    fn track_quorum(&mut self, state: &ClusterState) {
+        let Some(list) = state.latest() else {
+            self.last_without_quorum = Some(state.now);
             return;
         };
-        let voters = list.value.iter().filter(|member| !member.learner).count();
-        if self.voters == 1 && voters == 2 {
-            self.second = Some(view.now);
+
+        let voter_count = list.value.iter().filter(|member| !member.learner).count();
+        if self.voter_count == 1 && voter_count == 2 {
+            self.second_voter_promoted = Some(state.now);
         }
-        self.voters = voters;
-        let answers = view
+        self.voter_count = voter_count;
+
+        let answering = state
             .voters()
-            .filter(|(.., status)| {
-                list.value
-                    .iter()
-                    .any(|m| m.id == status.value.id && !m.learner)
-            })
-            .count();
-        if answers < quorum(voters) {
-            self.no_quorum = Some(view.now);
+            .filter(|(.., status)| contains_voter(&list.value, status.value.id));
+        if answering.count() < quorum(voter_count) {
+            self.last_without_quorum = Some(state.now);
         }
     }
 
-    fn call(&mut self, call: &ClientCall, seq: u64, view: &View) -> Option<Shown> {
-        let waits = self.waits.map_or(call.began, |waits| waits.min(call.began));
-        self.waits = Some(waits);
-        let calm = view.disturbed().map(|at| at.after(view.extended(SETTLE)));
-        let from = [
-            Some(waits),
-            self.last.map(|(at, _)| at),
-            calm,
-            self.no_quorum,
-        ]
-        .into_iter()
-        .flatten()
-        .max()?;
-        let gap = call.ended.since(from);
-        let evidence: Vec<u64> = self
-            .last
-            .map(|(_, seq)| seq)
-            .into_iter()
-            .chain([seq])
-            .collect();
-        if gap > self.longest.0 {
-            self.longest = (gap, evidence.clone());
-        }
-        let second = self.second.is_some_and(|at| {
-            from.mono <= at.after(view.extended(SETTLE)).mono && at <= call.ended
-        });
-        let bound = view.extended(if second { SECOND } else { BOUND });
-        if gap > bound {
-            let saw = format!(
+    /// Checks the gap up to the end of this write, whether it was acknowledged or not.
+    fn check_write(
+        &mut self,
+        write: &ClientCall,
+        seq: u64,
+        state: &ClusterState,
+    ) -> Result<(), Violation> {
+        let waiting_since = self
+            .waiting_since
+            .map_or(write.began, |earlier| earlier.min(write.began));
+        self.waiting_since = Some(waiting_since);
+
+        let gap = TimeRange::new(self.start_of_gap(waiting_since, state), write.ended);
+        let evidence = match self.last_acknowledgement {
+            Some(last) => vec![last.seq, seq],
+            None => vec![seq],
+        };
+
+        if gap.duration() > self.max_duration_of(gap, state) {
+            let actual = format!(
                 "no write was acknowledged for {}, with {} voters",
-                human(gap),
-                self.voters
+                human(gap.duration()),
+                self.voter_count
             );
-            return Some(Shown::new(saw, evidence));
+            return Err(Violation::new(actual, evidence));
         }
-        if call.end == CallEnd::Ok {
-            self.acknowledged += 1;
-            (self.last, self.waits) = (Some((call.ended, seq)), None);
+        if gap.duration() > self.longest_gap {
+            self.longest_gap = gap.duration();
+            self.longest_gap_evidence = evidence;
         }
-        None
+
+        if write.end == CallEnd::Ok {
+            self.acknowledged_count += 1;
+            self.last_acknowledgement = Some(Acknowledgement {
+                time: write.ended,
+                seq,
+            });
+            self.waiting_since = None;
+        }
+        Ok(())
+    }
+
+    /// Since when a write has waited although etcd should have acknowledged one.
+    fn start_of_gap(&self, waiting_since: Stamp, state: &ClusterState) -> Stamp {
+        let acknowledged = self.last_acknowledgement.map(|last| last.time);
+        let settled = state
+            .disturbed()
+            .map(|time| time.after(state.extended(SETTLE_TIME)));
+
+        [acknowledged, settled, self.last_without_quorum]
+            .into_iter()
+            .flatten()
+            .fold(waiting_since, Stamp::max)
+    }
+
+    fn max_duration_of(&self, gap: TimeRange, state: &ClusterState) -> Duration {
+        let is_at_second_voter = self.second_voter_promoted.is_some_and(|promoted| {
+            let settled = promoted.after(state.extended(SETTLE_TIME));
+            gap.start.mono <= settled.mono && promoted <= gap.end
+        });
+
+        if is_at_second_voter {
+            state.extended(MAX_GAP_AT_SECOND_VOTER)
+        } else {
+            state.extended(MAX_GAP)
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::fixture::EventFixture;
     use crate::event::Verdict;
     use crate::invariant::Invariant;
+    use crate::invariant::fixture::EventFixture;
 
-    const ONE: Invariant = Invariant::WriteGap;
+    const INVARIANT: Invariant = Invariant::WriteGap;
 
-    /// Writes that are not acknowledged for this long, with samples in between.
-    fn silent(mut tale: EventFixture, seconds: u64) -> EventFixture {
-        for _ in 0..seconds {
-            tale = tale
-                .wait(1_000)
-                .looks(1, &[1, 2, 3])
-                .looks(2, &[1, 2, 3])
-                .looks(3, &[1, 2, 3])
-                .writes(1, 1_000, false);
-        }
-        tale
+    /// All three voters answer, but a write that was sent a second ago is not acknowledged.
+    fn write_fails(events: EventFixture) -> EventFixture {
+        events.all_list_three_voters().unanswered_write(1_000)
     }
 
     #[test]
     fn writes_that_nobody_acknowledges_break_it() {
-        let tale = EventFixture::of_three().writes(1, 10, true);
-        let (verdict, saw) = silent(tale.clone(), 4).writes(1, 900, true).judged(ONE);
+        let events = EventFixture::three_voters().acknowledged_write(10);
+        let (verdict, actual) = events
+            .clone()
+            .each_second(4, write_fails)
+            .acknowledged_write(900)
+            .judge(INVARIANT);
         assert_eq!(
-            (verdict, saw.as_str()),
+            (verdict, actual.as_str()),
             (Verdict::Pass, "2 writes, at most 4.0s between two")
         );
-        let (verdict, saw) = silent(tale, 6).judged(ONE);
+        let (verdict, actual) = events.each_second(6, write_fails).judge(INVARIANT);
         assert_eq!(
-            (verdict, saw.as_str()),
+            (verdict, actual.as_str()),
             (
                 Verdict::Fail,
                 "no write was acknowledged for 6.0s, with 3 voters"
@@ -182,42 +200,48 @@ mod tests {
     }
 
     #[test]
-    fn a_load_that_pauses_a_lost_quorum_and_no_load_at_all_do_not() {
-        let paused = EventFixture::of_three()
-            .writes(1, 10, true)
-            .wait(60_000)
-            .looks(1, &[1, 2, 3])
-            .writes(1, 10, true);
-        assert_eq!(paused.judged(ONE).0, Verdict::Pass);
-        let mut lost = EventFixture::of_three().writes(1, 10, true).down(2).down(3);
+    fn a_paused_load_a_lost_quorum_and_no_writes_do_not_break_it() {
+        let paused = EventFixture::three_voters()
+            .acknowledged_write(10)
+            .wait_ms(60_000)
+            .lists_voters(1, &[1, 2, 3])
+            .acknowledged_write(10);
+        assert_eq!(paused.verdict(INVARIANT), Verdict::Pass);
+        let mut lost = EventFixture::three_voters()
+            .acknowledged_write(10)
+            .does_not_answer(2)
+            .does_not_answer(3);
         for _ in 0..20 {
             lost = lost
-                .wait(1_000)
-                .looks(1, &[1, 2, 3])
-                .writes(1, 1_000, false);
+                .wait_ms(1_000)
+                .lists_voters(1, &[1, 2, 3])
+                .unanswered_write(1_000);
         }
-        assert_eq!(lost.judged(ONE).0, Verdict::Pass);
+        assert_eq!(lost.verdict(INVARIANT), Verdict::Pass);
         assert_eq!(
-            EventFixture::of_three().initialized().judged(ONE).0,
+            EventFixture::three_voters()
+                .initialized()
+                .verdict(INVARIANT),
             Verdict::Inconclusive
         );
     }
 
     #[test]
-    fn the_second_voter_has_a_bound_of_its_own() {
-        let tale = || EventFixture::new(2).looks(1, &[1]).writes(1, 10, true);
-        let silent = |mut tale: EventFixture, seconds| {
-            for _ in 0..seconds {
-                tale = tale
-                    .wait(1_000)
-                    .looks(1, &[1, 2])
-                    .looks(2, &[1, 2])
-                    .writes(1, 1_000, false);
-            }
-            tale.judged(ONE).0
-        };
-        let second = || tale().looks(2, &[1, 2]).looks(1, &[1, 2]);
-        assert_eq!(silent(second(), 9), Verdict::Pass);
-        assert_eq!(silent(second(), 12), Verdict::Fail);
+    fn the_second_voter_has_a_separate_bound() {
+        let promoted = EventFixture::new(2)
+            .lists_voters(1, &[1])
+            .acknowledged_write(10)
+            .lists_voters(2, &[1, 2])
+            .lists_voters(1, &[1, 2]);
+
+        for (seconds, verdict) in [(9, Verdict::Pass), (12, Verdict::Fail)] {
+            let events = promoted.clone().each_second(seconds, |events| {
+                events
+                    .lists_voters(1, &[1, 2])
+                    .lists_voters(2, &[1, 2])
+                    .unanswered_write(1_000)
+            });
+            assert_eq!(events.verdict(INVARIANT), verdict, "{seconds} s");
+        }
     }
 }

@@ -6,11 +6,16 @@ use std::fmt;
 use serde_json::Value;
 
 /// Where a value is in a document. An item of a list is known by its name, and a word of a command by its flag.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::invariant) struct FieldPath(Vec<String>);
 
 impl FieldPath {
-    pub(in crate::invariant) fn of(segments: &[&str]) -> Self {
+    /// The whole document.
+    pub(in crate::invariant) fn root() -> Self {
+        Self(Vec::new())
+    }
+
+    pub(in crate::invariant) fn from_segments(segments: &[&str]) -> Self {
         Self(
             segments
                 .iter()
@@ -20,38 +25,41 @@ impl FieldPath {
     }
 
     #[must_use]
-    pub(in crate::invariant) fn and(&self, segment: &str) -> Self {
-        Self([&self.0[..], &[segment.to_owned()]].concat())
+    pub(in crate::invariant) fn join(&self, segment: &str) -> Self {
+        let mut segments = self.0.clone();
+        segments.push(segment.to_owned());
+        Self(segments)
     }
 
     pub(in crate::invariant) fn segments(&self) -> Vec<&str> {
         self.0.iter().map(String::as_str).collect()
     }
 
-    /// Is it that field, or a part of it?
-    pub(super) fn is_within(&self, other: &Self) -> bool {
-        self.0.starts_with(&other.0)
+    pub(super) fn last_segment(&self) -> Option<&str> {
+        self.0.last().map(String::as_str)
+    }
+
+    /// Is it one of these fields, or a part of one?
+    pub(super) fn is_within_any(&self, others: &[Self]) -> bool {
+        others.iter().any(|other| self.0.starts_with(&other.0))
     }
 
     /// The flag, if the field is one.
     pub(super) fn flag(&self) -> Option<&str> {
-        self.0
-            .last()
-            .map(String::as_str)
-            .filter(|last| last.starts_with("--"))
+        self.last_segment().filter(|last| last.starts_with("--"))
     }
 
-    /// Is the field a list of flags?
-    pub(super) fn is_command(&self) -> bool {
-        self.0
-            .last()
-            .is_some_and(|last| last == "command" || last == "args")
+    fn is_list_of_flags(&self) -> bool {
+        matches!(self.last_segment(), Some("command" | "args"))
     }
 }
 
 impl fmt::Display for FieldPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.flag().map_or_else(|| self.0.join("."), str::to_owned))
+        match self.flag() {
+            Some(flag) => f.write_str(flag),
+            None => f.write_str(&self.0.join(".")),
+        }
     }
 }
 
@@ -60,12 +68,12 @@ pub(super) type Fields = BTreeMap<FieldPath, String>;
 
 pub(super) fn flatten(document: &Value) -> Fields {
     let mut fields = Fields::new();
-    add(&mut fields, &FieldPath::default(), document);
+    add_value(&mut fields, &FieldPath::root(), document);
     fields
 }
 
 /// The fields that only one of the two has, or that have different values.
-pub(super) fn changed(before: &Fields, after: &Fields) -> BTreeSet<FieldPath> {
+pub(super) fn changed_fields(before: &Fields, after: &Fields) -> BTreeSet<FieldPath> {
     before
         .keys()
         .chain(after.keys())
@@ -76,48 +84,47 @@ pub(super) fn changed(before: &Fields, after: &Fields) -> BTreeSet<FieldPath> {
 
 /// The flag and the value of `--flag=value`.
 pub(super) fn split_flag(word: &str) -> Option<(&str, &str)> {
-    word.starts_with("--")
-        .then(|| word.split_once('=').unwrap_or((word, "")))
+    if !word.starts_with("--") {
+        return None;
+    }
+    Some(word.split_once('=').unwrap_or((word, "")))
 }
 
-fn add(fields: &mut Fields, path: &FieldPath, value: &Value) {
+fn add_value(fields: &mut Fields, path: &FieldPath, value: &Value) {
     match value {
         Value::Null => {}
-        Value::Object(map) => map
-            .iter()
-            .for_each(|(key, value)| add(fields, &path.and(key), value)),
-        Value::Array(items) => items
-            .iter()
-            .enumerate()
-            .for_each(|(index, item)| add_item(fields, path, index, item)),
-        Value::String(text) => set(fields, path.clone(), text),
-        other => set(fields, path.clone(), &other.to_string()),
+        Value::Object(map) => {
+            for (key, value) in map {
+                add_value(fields, &path.join(key), value);
+            }
+        }
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                add_list_item(fields, path, index, item);
+            }
+        }
+        Value::String(text) => add_text(fields, path.clone(), text),
+        other => add_text(fields, path.clone(), &other.to_string()),
     }
 }
 
-fn add_item(fields: &mut Fields, list: &FieldPath, index: usize, item: &Value) {
-    if let Some((flag, value)) = item
-        .as_str()
-        .and_then(split_flag)
-        .filter(|_| list.is_command())
+/// Adds an item under its flag or its name, or else under its index.
+fn add_list_item(fields: &mut Fields, list: &FieldPath, index: usize, item: &Value) {
+    if list.is_list_of_flags()
+        && let Some((flag, value)) = item.as_str().and_then(split_flag)
     {
-        return set(fields, list.and(flag), value);
-    }
-    let Some(name) = item["name"].as_str() else {
-        return add(fields, &list.and(&index.to_string()), item);
-    };
-    for (key, value) in item
-        .as_object()
-        .into_iter()
-        .flatten()
-        .filter(|(key, _)| *key != "name")
-    {
-        add(fields, &list.and(name).and(key), value);
+        add_text(fields, list.join(flag), value);
+    } else if let (Some(name), Some(map)) = (item["name"].as_str(), item.as_object()) {
+        for (key, value) in map.iter().filter(|(key, _)| *key != "name") {
+            add_value(fields, &list.join(name).join(key), value);
+        }
+    } else {
+        add_value(fields, &list.join(&index.to_string()), item);
     }
 }
 
 /// A flag may be given several times: its values are kept in their order.
-fn set(fields: &mut Fields, path: FieldPath, value: &str) {
+fn add_text(fields: &mut Fields, path: FieldPath, value: &str) {
     fields
         .entry(path)
         .and_modify(|earlier| *earlier = format!("{earlier} {value}"))
@@ -135,12 +142,12 @@ mod tests {
         let before = json!({"command": ["etcd", "--a=1", "--b"], "volumes": [{"name": "x", "path": "/x"}, {"name": "y", "path": "/y"}]});
         let reordered = json!({"command": ["etcd", "--b", "--a=1"], "volumes": [{"name": "y", "path": "/y"}, {"name": "x", "path": "/x"}]});
         assert_eq!(
-            changed(&flatten(&before), &flatten(&reordered)),
+            changed_fields(&flatten(&before), &flatten(&reordered)),
             BTreeSet::new()
         );
 
         let after = json!({"command": ["etcd", "--a=1", "--b", "--a=2"], "volumes": [{"name": "x", "path": "/x"}], "status": {}});
-        let names: Vec<String> = changed(&flatten(&before), &flatten(&after))
+        let names: Vec<String> = changed_fields(&flatten(&before), &flatten(&after))
             .iter()
             .map(ToString::to_string)
             .collect();

@@ -6,6 +6,8 @@ mod fields;
 mod nodes;
 mod patches;
 
-pub(super) use documents::Allowed;
+pub(super) use documents::AllowedDifferences;
 pub(super) use fields::FieldPath;
-pub(super) use nodes::{Comparison, describe_difference, describe_set, file_name};
+pub(super) use nodes::{
+    ChangedSetting, Comparison, describe_difference, describe_set_difference, file_name,
+};

@@ -10,98 +10,112 @@ const MERGED_BY_NAME: [&str; 4] = ["containers", "initContainers", "env", "volum
 
 /// The fields that the patch may change. `patched`: the document after it was applied.
 pub(super) fn patched_fields(patch: &Patch, patched: &Value) -> Vec<FieldPath> {
-    if patch.kind != PatchKind::Json {
-        return merged_fields(&FieldPath::default(), &patch.body, patch.kind);
+    match patch.kind {
+        PatchKind::Json => fields_of_json_patch(&patch.body, patched),
+        PatchKind::Strategic | PatchKind::Merge => {
+            fields_of_merge_patch(&FieldPath::root(), &patch.body, patch.kind)
+        }
     }
+}
 
+fn fields_of_json_patch(operations: &Value, patched: &Value) -> Vec<FieldPath> {
     let mut fields = Vec::new();
-    for operation in patch
-        .body
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter(|operation| operation["op"] != "test")
-    {
-        let added = operation.get("value").filter(|_| operation["op"] == "add");
-        fields.extend(
-            operation["path"]
-                .as_str()
-                .map(|pointer| resolve(pointer, added, patched)),
-        );
-        fields.extend(
-            operation["from"]
-                .as_str()
-                .filter(|_| operation["op"] == "move")
-                .map(|pointer| resolve(pointer, None, patched)),
-        );
+    for operation in operations.as_array().into_iter().flatten() {
+        let verb = &operation["op"];
+        if verb == "test" {
+            continue;
+        }
+
+        if let Some(pointer) = operation["path"].as_str() {
+            let added = if verb == "add" {
+                operation.get("value")
+            } else {
+                None
+            };
+            fields.push(resolve_pointer(pointer, added, patched));
+        }
+        if verb == "move"
+            && let Some(pointer) = operation["from"].as_str()
+        {
+            fields.push(resolve_pointer(pointer, None, patched));
+        }
     }
     fields
 }
 
-fn merged_fields(path: &FieldPath, patch: &Value, kind: PatchKind) -> Vec<FieldPath> {
+/// The fields that the part of a patch at `path` may change.
+fn fields_of_merge_patch(path: &FieldPath, patch: &Value, kind: PatchKind) -> Vec<FieldPath> {
     let is_merged_by_name = kind == PatchKind::Strategic
         && path
-            .segments()
-            .last()
-            .is_some_and(|list| MERGED_BY_NAME.contains(list));
+            .last_segment()
+            .is_some_and(|list| MERGED_BY_NAME.contains(&list));
+
+    let mut fields = Vec::new();
     match patch {
         Value::Object(map) if !map.contains_key("$patch") && !map.contains_key("$retainKeys") => {
-            // `$deleteFromPrimitiveList/command` is about `command`
-            let field =
-                |key: &str| path.and(key.strip_prefix("$deleteFromPrimitiveList/").unwrap_or(key));
-            map.iter()
-                .flat_map(|(key, value)| merged_fields(&field(key), value, kind))
-                .collect()
+            for (key, value) in map {
+                // `$deleteFromPrimitiveList/command` is about `command`.
+                let field = key.strip_prefix("$deleteFromPrimitiveList/").unwrap_or(key);
+                fields.extend(fields_of_merge_patch(&path.join(field), value, kind));
+            }
         }
         Value::Array(items) if is_merged_by_name => {
-            let merge_item = |item: &Value| match item["name"].as_str() {
-                Some(name) => merged_fields(&path.and(name), item, kind),
-                None => vec![path.clone()],
-            };
-            items.iter().flat_map(merge_item).collect()
+            for item in items {
+                match item["name"].as_str() {
+                    Some(name) => {
+                        fields.extend(fields_of_merge_patch(&path.join(name), item, kind));
+                    }
+                    None => fields.push(path.clone()),
+                }
+            }
         }
-        _ => vec![path.clone()],
+        _ => fields.push(path.clone()),
     }
+    fields
 }
 
 /// The field at a JSON pointer. An item that is replaced or removed has left no name, so its whole list counts.
-fn resolve(pointer: &str, added: Option<&Value>, patched: &Value) -> FieldPath {
+fn resolve_pointer(pointer: &str, added: Option<&Value>, patched: &Value) -> FieldPath {
     let segments: Vec<String> = pointer
         .split('/')
         .skip(1)
         .map(|segment| segment.replace("~1", "/").replace("~0", "~"))
         .collect();
-    let mut path = FieldPath::default();
+
+    let mut path = FieldPath::root();
     let mut value = patched;
     for (depth, segment) in segments.iter().enumerate() {
-        if !value.is_array() {
-            path = path.and(segment);
+        let Value::Array(items) = value else {
+            path = path.join(segment);
             value = &value[segment];
             continue;
-        }
+        };
 
         let is_last = depth + 1 == segments.len();
         let item = if is_last {
             added
         } else {
-            segment
-                .parse::<usize>()
-                .ok()
-                .and_then(|index| value.get(index))
+            item_at(items, segment)
         };
-        let Some((item, name)) = item.and_then(|item| Some((item, item_name(item)?))) else {
+        let (Some(item), Some(name)) = (item, item.and_then(item_name)) else {
             break;
         };
-        path = path.and(name);
+        path = path.join(name);
         value = item;
     }
     path
 }
 
+fn item_at<'a>(items: &'a [Value], index: &str) -> Option<&'a Value> {
+    items.get(index.parse::<usize>().ok()?)
+}
+
+/// The flag of a word in a command, or the name of a map.
 fn item_name(item: &Value) -> Option<&str> {
-    item["name"]
-        .as_str()
-        .or_else(|| Some(split_flag(item.as_str()?)?.0))
+    match item {
+        Value::String(word) => split_flag(word).map(|(flag, _)| flag),
+        _ => item["name"].as_str(),
+    }
 }
 
 #[cfg(test)]
@@ -110,20 +124,23 @@ mod tests {
 
     use super::*;
 
+    fn container_patch(container: &Value) -> Value {
+        json!({"spec": {"containers": [container]}})
+    }
+
     #[test]
     fn a_patch_covers_what_it_names_and_lists_that_it_replaces() {
         let pod = json!({"spec": {"containers": [{"name": "etcd", "command": ["etcd", "--a=1"]}]}});
-        let container = |fields: Value| json!({"spec": {"containers": [fields]}});
         let command = "/spec/containers/0/command";
         for (kind, body, expected) in [
             (
                 PatchKind::Strategic,
-                container(json!({"name": "etcd", "image": "x"})),
+                container_patch(&json!({"name": "etcd", "image": "x"})),
                 &["spec/containers/etcd/image", "spec/containers/etcd/name"][..],
             ),
             (
                 PatchKind::Strategic,
-                container(json!({"name": "etcd", "$patch": "replace"})),
+                container_patch(&json!({"name": "etcd", "$patch": "replace"})),
                 &["spec/containers/etcd"],
             ),
             (
@@ -133,7 +150,7 @@ mod tests {
             ),
             (
                 PatchKind::Merge,
-                container(json!({"name": "etcd", "image": "x"})),
+                container_patch(&json!({"name": "etcd", "image": "x"})),
                 &["spec/containers"],
             ),
             (
@@ -157,22 +174,16 @@ mod tests {
                 &[],
             ),
         ] {
-            let fields = patched_fields(
-                &Patch {
-                    file: "etcd.yaml".into(),
-                    kind,
-                    body: body.clone(),
-                },
-                &pod,
-            );
-            assert_eq!(
-                fields
-                    .iter()
-                    .map(|field| field.segments().join("/"))
-                    .collect::<Vec<_>>(),
-                expected,
-                "{body}"
-            );
+            let patch = Patch {
+                file: "etcd.yaml".into(),
+                kind,
+                body,
+            };
+            let fields: Vec<String> = patched_fields(&patch, &pod)
+                .iter()
+                .map(|field| field.segments().join("/"))
+                .collect();
+            assert_eq!(fields, expected, "{}", patch.body);
         }
     }
 }

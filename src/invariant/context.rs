@@ -1,0 +1,102 @@
+//! What invariants are judged by, in addition to the current event.
+
+use std::time::Duration;
+
+use super::RuleResult;
+use crate::event::upstream::etcd::MAX_LEARNERS;
+use crate::event::{Event, Work};
+use crate::state::ClusterState;
+
+/// Why invariants about etcd's members do not apply.
+pub(super) const EXTERNAL_ETCD: &str = "etcd is external";
+/// Why invariants about several voters do not apply.
+pub(super) const ONE_VOTER: &str = "there was one voter all the time";
+
+/// After `init`, samples and calls of clients have come within this time, even on a busy machine.
+const TIME_TO_FIRST_EVIDENCE: Duration = Duration::from_secs(3);
+
+/// What the invariants need to know about a case, in addition to its events.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CaseSetup {
+    /// etcd's `--max-learners`.
+    pub max_learners: usize,
+    /// Whether joinder's test clients run.
+    pub has_load: bool,
+    /// Whether etcd runs outside of the control planes, where joinder does not sample it.
+    pub has_external_etcd: bool,
+    /// Whether kubeadm is to add members as learners. Up to 1.31, a feature gate turns that off.
+    pub adds_learners: bool,
+}
+
+impl Default for CaseSetup {
+    fn default() -> Self {
+        Self {
+            max_learners: MAX_LEARNERS,
+            has_load: true,
+            has_external_etcd: false,
+            adds_learners: true,
+        }
+    }
+}
+
+pub(super) struct RuleContext<'a> {
+    pub(super) state: &'a ClusterState,
+    pub(super) setup: CaseSetup,
+}
+
+impl RuleContext<'_> {
+    /// The result if etcd has not given what the invariant needs: inconclusive for this reason, unless etcd was never expected to answer.
+    pub(super) fn result_without_answers(&self, reason: &str) -> RuleResult {
+        if self.setup.has_external_etcd {
+            return RuleResult::NotApplicable(EXTERNAL_ETCD.into());
+        }
+
+        match self.state.watched_for() {
+            None => RuleResult::NotApplicable("no cluster was initialized".into()),
+            Some(watched) if watched < self.state.extended(TIME_TO_FIRST_EVIDENCE) => {
+                RuleResult::NotApplicable("the case ended right after init".into())
+            }
+            Some(_) => RuleResult::Inconclusive(reason.into()),
+        }
+    }
+
+    /// The result if no join has given the invariant anything to judge.
+    pub(super) fn result_without_joins(&self) -> RuleResult {
+        let reason = if !self.state.has_kubeadm {
+            "no kubeadm runs here"
+        } else if self.state.joins == 0 {
+            "nobody joined"
+        } else if self.setup.has_external_etcd {
+            EXTERNAL_ETCD
+        } else {
+            "no control plane joined"
+        };
+        RuleResult::NotApplicable(reason.into())
+    }
+
+    /// The node whose join has succeeded with this event, if it was to add a member to etcd.
+    pub(super) fn node_joined_with_member<'e>(&self, event: &'e Event) -> Option<&'e str> {
+        match event {
+            Event::Worked {
+                work: Work::Join,
+                on: node,
+                ..
+            } if self.has_stacked_member(node) => Some(node),
+            _ => None,
+        }
+    }
+
+    pub(super) fn has_stacked_member(&self, node: &str) -> bool {
+        let has_member = self
+            .state
+            .nodes
+            .get(node)
+            .is_some_and(|node| node.has_member);
+        has_member && !self.setup.has_external_etcd
+    }
+
+    /// Whether `kubeadm join` runs on this node.
+    pub(super) fn is_joining(&self, node: &str) -> bool {
+        self.state.nodes.get(node).is_some_and(|node| node.joining)
+    }
+}

@@ -1,0 +1,38 @@
+//! Reads and describes the answers of etcd's members, for several invariants.
+
+use std::time::Duration;
+
+use crate::event::{Member, MemberId, MemberStatus};
+use crate::sys::clock::human;
+
+/// `cp-1, cp-2, 3 (learner)`.
+pub(super) fn describe_list(members: &[Member]) -> String {
+    let labels: Vec<String> = members.iter().map(describe_member).collect();
+    labels.join(", ")
+}
+
+fn describe_member(member: &Member) -> String {
+    if member.learner {
+        format!("{} (learner)", member.label())
+    } else {
+        member.label()
+    }
+}
+
+/// Adds to a text for how long members disagreed at the longest, if they ever did.
+pub(super) fn mention_disagreement(text: String, longest: Duration) -> String {
+    if longest.is_zero() {
+        return text;
+    }
+    format!("{text}, apart for {} at the longest", human(longest))
+}
+
+pub(super) fn names_leader(status: &MemberStatus) -> bool {
+    status.leader != MemberId(0)
+}
+
+pub(super) fn contains_voter(members: &[Member], id: MemberId) -> bool {
+    members
+        .iter()
+        .any(|member| member.id == id && !member.learner)
+}
