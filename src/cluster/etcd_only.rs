@@ -5,31 +5,30 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::running::Start;
+use super::node::{NodeFile, path};
+use super::running::EtcdStart;
 use super::topology::EtcdAlone;
 use crate::agent::pki::{Authority, Leaf, PkiError, Usage};
-use crate::cluster::node::{NodeFile, path};
 
 /// As long as the CA's own certificate, less a margin for clocks that differ.
-const VALID: Duration = Duration::from_hours(24 * 364);
+const CERTIFICATE_VALIDITY: Duration = Duration::from_hours(24 * 364);
 
 /// Makes a CA for the members and clients of one cluster.
-pub(super) fn authority(cluster: &str) -> Result<Authority, PkiError> {
-    Authority::make(&format!("joinder {cluster}")).map(|(authority, _)| authority)
+pub(super) fn create_authority(cluster: &str) -> Result<Authority, PkiError> {
+    let (authority, _) = Authority::make(&format!("joinder {cluster}"))?;
+    Ok(authority)
 }
 
-/// The certificates of one node.
-pub(super) fn files(
+/// The certificates and keys of one node: for its member, and for joinder as a client.
+pub(super) fn issue_certificates(
     authority: &Authority,
     node: &str,
     address: Ipv4Addr,
 ) -> Result<Vec<NodeFile>, PkiError> {
-    let until = Timestamp::now() + VALID;
-    let addresses = [address, Ipv4Addr::LOCALHOST].map(IpAddr::from).into();
-    let dns = vec![node.to_owned(), "localhost".to_owned()];
+    let until = Timestamp::now() + CERTIFICATE_VALIDITY;
     let server = authority.issue(&Leaf {
-        dns,
-        addresses,
+        dns: vec![node.to_owned(), "localhost".to_owned()],
+        addresses: [address, Ipv4Addr::LOCALHOST].map(IpAddr::from).into(),
         until,
         ..Leaf::new(node, Usage::Both)
     })?;
@@ -37,67 +36,70 @@ pub(super) fn files(
         until,
         ..Leaf::new("joinder", Usage::Client)
     })?;
-    let [ca_at, client_at, client_key_at] = path::ETCD_CLIENT;
-    let [server_at, server_key_at] = path::ETCD_SERVER;
-    let all = [
-        (ca_at, 0o644, authority.cert()),
-        (client_at, 0o644, &client.cert),
-        (client_key_at, 0o600, &client.key),
-        (server_at, 0o644, &server.cert),
-        (server_key_at, 0o600, &server.key),
-    ];
-    Ok(all
-        .map(|(path, mode, text)| (path.to_owned(), mode, text.as_bytes().to_vec()))
-        .into())
+
+    Ok(vec![
+        NodeFile::new(path::ETCD_ONLY_CLIENT.ca, 0o644, authority.cert()),
+        NodeFile::new(path::ETCD_ONLY_CLIENT.cert, 0o644, client.cert),
+        NodeFile::new(path::ETCD_ONLY_CLIENT.key, 0o600, client.key),
+        NodeFile::new(path::ETCD_ONLY_SERVER.cert, 0o644, server.cert),
+        NodeFile::new(path::ETCD_ONLY_SERVER.key, 0o600, server.key),
+    ])
 }
 
 /// The peer URL of the member on the node with this address.
 pub fn peer_url(address: Ipv4Addr) -> String {
-    format!("https://{address}:{}", path::PEER_PORT)
+    format!("https://{address}:{}", path::ETCD_PEER_PORT)
 }
 
 impl EtcdAlone {
     /// The command line of the etcd of the node with this name and address.
-    pub fn argv(&self, name: &str, address: Ipv4Addr, start: &Start) -> Vec<String> {
-        let ([ca, ..], [cert, key]) = (path::ETCD_CLIENT, path::ETCD_SERVER);
-        let (client, peer) = (
-            format!("https://{address}:{}", path::CLIENT_PORT),
-            peer_url(address),
-        );
+    // RENAME: command_line
+    pub fn argv(&self, name: &str, address: Ipv4Addr, start: &EtcdStart) -> Vec<String> {
+        let client_url = format!("https://{address}:{}", path::ETCD_CLIENT_PORT);
+        let peer_url = peer_url(address);
+        let cluster_state = if start.is_founder { "new" } else { "existing" };
+
         let mut argv = vec![
             path::ETCD_PROGRAM.to_owned(),
             format!("--name={name}"),
-            format!("--data-dir={}/{}", path::ETCD_DATA, start.before + 1),
+            format!(
+                "--data-dir={}/{}",
+                path::ETCD_DATA,
+                start.earlier_memberships + 1
+            ),
             // the default of 3.4 is a log that is not JSON
             "--logger=zap".into(),
-            format!("--listen-client-urls=https://{},{client}", path::ETCD),
-            format!("--advertise-client-urls={client}"),
-            format!("--listen-peer-urls={peer}"),
-            format!("--initial-advertise-peer-urls={peer}"),
-            format!("--listen-metrics-urls=http://{}", path::ETCD_METRICS),
-            format!("--initial-cluster={}", start.cluster.join(",")),
+            format!("--listen-client-urls=https://{},{client_url}", path::ETCD),
+            format!("--advertise-client-urls={client_url}"),
+            format!("--listen-peer-urls={peer_url}"),
+            format!("--initial-advertise-peer-urls={peer_url}"),
             format!(
-                "--initial-cluster-state={}",
-                if start.founds { "new" } else { "existing" }
+                "--listen-metrics-urls=http://{}",
+                path::ETCD_METRICS_ADDRESS
             ),
+            format!("--initial-cluster={}", start.initial_cluster.join(",")),
+            format!("--initial-cluster-state={cluster_state}"),
         ];
-        for of in ["", "peer-"] {
-            let files = [
-                ("cert-file", cert),
-                ("key-file", key),
-                ("trusted-ca-file", ca),
-                ("client-cert-auth", "true"),
-            ];
-            argv.extend(files.map(|(name, value)| format!("--{of}{name}={value}")));
-        }
+        argv.extend(tls_flags(""));
+        argv.extend(tls_flags("peer-"));
+
         // if a flag is given twice, the last one counts
-        argv.extend(
-            self.args
-                .iter()
-                .map(|(name, value)| format!("--{name}={value}")),
-        );
+        for (name, value) in &self.args {
+            argv.push(format!("--{name}={value}"));
+        }
         argv
     }
+}
+
+/// The flags for connections from clients have no prefix, those for peers `peer-`.
+fn tls_flags(prefix: &str) -> [String; 4] {
+    let files = path::ETCD_ONLY_SERVER;
+    [
+        format!("--{prefix}cert-file={}", files.cert),
+        format!("--{prefix}key-file={}", files.key),
+        format!("--{prefix}trusted-ca-file={}", files.ca),
+        format!("--{prefix}client-cert-auth=true"),
+    ]
 }
 
 #[cfg(test)]
@@ -106,17 +108,19 @@ mod tests {
 
     #[test]
     fn the_users_flags_come_last_and_each_membership_has_its_own_folder() {
-        let alone = EtcdAlone {
+        let etcd = EtcdAlone {
             members: 1,
             args: vec![("snapshot-count".into(), "100".into())],
             ..EtcdAlone::default()
         };
-        let start = Start {
-            cluster: vec!["a=https://10.213.0.11:2380".into()],
-            founds: true,
-            before: 1,
+        let start = EtcdStart {
+            initial_cluster: vec!["a=https://10.213.0.11:2380".into()],
+            is_founder: true,
+            earlier_memberships: 1,
         };
-        let argv = alone.argv("a", Ipv4Addr::new(10, 213, 0, 11), &start);
+
+        let argv = etcd.argv("a", Ipv4Addr::new(10, 213, 0, 11), &start);
+
         assert_eq!(
             argv.last().map(String::as_str),
             Some("--snapshot-count=100")
@@ -137,11 +141,14 @@ mod tests {
 
     #[test]
     fn each_node_has_certificates_of_one_authority() {
-        let authority = authority("x").expect("made");
-        let files = files(&authority, "x-etcd-1", Ipv4Addr::new(10, 213, 0, 11)).expect("signed");
+        let authority = create_authority("x").expect("made");
+
+        let files = issue_certificates(&authority, "x-etcd-1", Ipv4Addr::new(10, 213, 0, 11))
+            .expect("signed");
+
         let names: Vec<(&str, u32)> = files
             .iter()
-            .map(|(path, mode, _)| (path.rsplit('/').next().unwrap_or_default(), *mode))
+            .map(|file| (file.path.rsplit('/').next().unwrap_or_default(), file.mode))
             .collect();
         assert_eq!(
             names,

@@ -1,18 +1,20 @@
 //! Saves the logs of all nodes as files.
 
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::io::{self, Read};
+use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
-use std::{fs, io};
 
 use futures_util::future::join_all;
+use thiserror::Error;
 
+use super::node::{Node, NodeError, Role, path};
 use super::running::Cluster;
-use crate::cluster::node::{Node, NodeError, Role, path};
-use crate::engine::Fault;
+use crate::agent::AgentError;
 use crate::sys::redact::Redactor;
 
-/// Timeout of one command: a journal of some minutes has a few megabytes.
-const LIMIT: Duration = Duration::from_mins(1);
+/// A journal of some minutes has a few megabytes.
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Commands whose output is saved, by file name.
 const COMMANDS: &[(&str, &[&str])] = &[
@@ -46,14 +48,27 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("images.txt", &["crictl", "images"]),
 ];
 
-/// Folders that are copied.
+/// Folders that are copied: the name of the copy, and the path in the node.
 const FOLDERS: &[(&str, &str)] = &[
     ("pods", "/var/log/pods"),
     ("manifests", "/etc/kubernetes/manifests"),
 ];
 
+/// The same for a node that runs etcd alone.
+const ETCD_ONLY_FOLDERS: &[(&str, &str)] = &[("etcd", path::ETCD_LOG_DIR)];
+
+#[derive(Debug, Error)]
+enum ExportError {
+    #[error(transparent)]
+    Command(#[from] AgentError),
+    #[error(transparent)]
+    Read(#[from] NodeError),
+    #[error(transparent)]
+    Write(#[from] io::Error),
+}
+
 impl Cluster {
-    /// Removes its secrets from texts.
+    /// Removes the cluster's secrets from texts.
     pub fn redactor(&self) -> Redactor {
         Redactor::new([
             self.secrets.token.clone(),
@@ -63,81 +78,99 @@ impl Cluster {
 
     /// Writes `DIR/NODE/…` for every running node; returns what could not be read, with the reason.
     pub async fn export_logs(&self, dir: &Path) -> Vec<String> {
-        let redact = self.redactor();
-        let work = self
+        let redactor = self.redactor();
+        let exports = self
             .nodes
             .iter()
-            .map(|node| export_node(node, dir.join(&node.name), &redact));
-        let mut missing = join_all(work).await.concat();
+            .map(|node| export_node(node, dir.join(&node.name), &redactor));
+
+        let mut missing = join_all(exports).await.concat();
         missing.extend(self.absent.iter().map(ToString::to_string));
         missing
     }
 }
 
-/// The log files of a node that runs etcd alone.
-const ETCD_FOLDERS: &[(&str, &str)] = &[("etcd", path::ETCD_LOGS)];
-
-async fn export_node(node: &Node, dir: PathBuf, redact: &Redactor) -> Vec<String> {
-    let mut missing = Vec::new();
+/// Returns what could not be read, with the reason.
+async fn export_node(node: &Node, dir: PathBuf, redactor: &Redactor) -> Vec<String> {
     if let Ok(Some(state)) = node.trouble().await {
         return vec![format!("{} {state}", node.name)];
     }
-    if let Err(e) = fs::create_dir_all(&dir) {
-        return vec![format!("{}: {e}", dir.display())];
+    if let Err(error) = fs::create_dir_all(&dir) {
+        return vec![format!("{}: {error}", dir.display())];
     }
-    // a node with etcd alone has no systemd to ask
+
     let (commands, folders) = match node.role {
-        Role::Etcd => (&[][..], ETCD_FOLDERS),
+        // a node with etcd alone has no systemd to ask
+        Role::Etcd => (&[][..], ETCD_ONLY_FOLDERS),
         Role::ControlPlane | Role::Worker => (COMMANDS, FOLDERS),
     };
+
+    let mut missing = Vec::new();
     for (file, argv) in commands {
-        let kept = match node.run_quietly(argv, LIMIT).await {
-            Ok(text) => fs::write(dir.join(file), redact.apply(&text)).map_err(|e| e.to_string()),
-            Err(e) => Err(e.to_string()),
-        };
-        missing.extend(kept.err().map(|why| format!("{}/{file}: {why}", node.name)));
+        if let Err(error) = export_output(node, argv, &dir.join(file), redactor).await {
+            missing.push(format!("{}/{file}: {error}", node.name));
+        }
     }
-    for (name, from) in folders {
-        let kept = match node.read_tar(from).await {
-            Ok(tar) => unpack(&tar, &dir.join(name), redact).map_err(|e| e.to_string()),
-            // before kubeadm has run, or etcd was started, they do not exist
-            Err(NodeError::Engine(e)) if e.is(Fault::NotFound) => Ok(()),
-            Err(e) => Err(e.to_string()),
-        };
-        missing.extend(kept.err().map(|why| format!("{}:{from}: {why}", node.name)));
+    for (name, folder) in folders {
+        if let Err(error) = export_folder(node, folder, &dir.join(name), redactor).await {
+            missing.push(format!("{}:{folder}: {error}", node.name));
+        }
     }
     missing
 }
 
+async fn export_output(
+    node: &Node,
+    argv: &[&str],
+    file: &Path,
+    redactor: &Redactor,
+) -> Result<(), ExportError> {
+    let output = node.run_quietly(argv, COMMAND_TIMEOUT).await?;
+    fs::write(file, redactor.apply(&output))?;
+    Ok(())
+}
+
+async fn export_folder(
+    node: &Node,
+    folder: &str,
+    dir: &Path,
+    redactor: &Redactor,
+) -> Result<(), ExportError> {
+    match node.read_tar(folder).await {
+        Ok(tar) => Ok(unpack_redacted(&tar, dir, redactor)?),
+        // before kubeadm has run, or etcd was started, the folders do not exist
+        Err(error) if error.is_not_found() => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
 /// Writes only regular files, and only below `dir`: names come from a container and may be hostile.
-fn unpack(tar: &[u8], dir: &Path, redact: &Redactor) -> io::Result<()> {
-    use std::io::Read;
+fn unpack_redacted(tar: &[u8], dir: &Path, redactor: &Redactor) -> io::Result<()> {
     let mut archive = tar::Archive::new(tar);
     for entry in archive.entries()? {
         let mut entry = entry?;
         if !entry.header().entry_type().is_file() {
             continue;
         }
-        // the first part is the folder itself
-        let inside: PathBuf = entry.path()?.components().skip(1).collect();
-        let plain = inside
+
+        // the first component is the folder itself
+        let relative: PathBuf = entry.path()?.components().skip(1).collect();
+        let stays_inside = relative
             .components()
-            .all(|c| matches!(c, std::path::Component::Normal(_)));
-        let Some(parent) = dir
-            .join(&inside)
-            .parent()
-            .map(Path::to_owned)
-            .filter(|_| plain)
-        else {
+            .all(|component| matches!(component, Component::Normal(_)));
+        if !stays_inside {
+            continue;
+        }
+
+        let file = dir.join(relative);
+        let Some(parent) = file.parent() else {
             continue;
         };
         fs::create_dir_all(parent)?;
-        let mut bytes = Vec::new();
-        entry.read_to_end(&mut bytes)?;
-        fs::write(
-            dir.join(inside),
-            redact.apply(&String::from_utf8_lossy(&bytes)),
-        )?;
+
+        let mut contents = Vec::new();
+        entry.read_to_end(&mut contents)?;
+        fs::write(&file, redactor.apply(&String::from_utf8_lossy(&contents)))?;
     }
     Ok(())
 }
@@ -156,6 +189,7 @@ mod tests {
             tar.append_data(&mut header, name, &b"secret"[..])
                 .expect("added");
         }
+
         let mut hostile = tar::Header::new_gnu();
         hostile.set_size(1);
         hostile.as_old_mut().name[..14].copy_from_slice(b"pods/../../out");
@@ -163,12 +197,14 @@ mod tests {
         tar.append(&hostile, &b"x"[..]).expect("added");
         let dir = tempfile::tempdir().expect("a folder");
         let to = dir.path().join("node/pods");
-        unpack(
+
+        unpack_redacted(
             &tar.into_inner().expect("a tar"),
             &to,
             &Redactor::new(["secret".into()]),
         )
         .expect("unpacked");
+
         assert_eq!(
             fs::read_to_string(to.join("a/0.log")).expect("there"),
             "[redacted]"

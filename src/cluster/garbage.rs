@@ -6,8 +6,9 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use super::remove::remove;
+use crate::engine::label::{self, Labels};
 use crate::engine::ownership::owner_liveness;
-use crate::engine::{Runtime, RuntimeError, label};
+use crate::engine::{Runtime, RuntimeError};
 use crate::sys::owner::{Liveness, Uncertainty};
 
 /// The result of [`collect_garbage`].
@@ -24,7 +25,7 @@ pub struct GarbageReport {
 /// A run whose process cannot be seen from here.
 #[derive(Debug, PartialEq, Eq)]
 pub struct UncertainRun {
-    /// Its id.
+    // RENAME: run_id
     pub run: String,
     /// The name of its cluster; `None` for the build of an image.
     pub cluster: Option<String>,
@@ -41,54 +42,70 @@ pub struct UncertainRun {
 pub async fn collect_garbage(
     runtime: &dyn Runtime,
     limit: Duration,
-    hard: &CancellationToken,
+    hard_stop: &CancellationToken,
 ) -> Result<GarbageReport, RuntimeError> {
     let has_owner = [label::OWNER.to_owned()];
     let containers = runtime.containers(&has_owner).await?;
     let volumes = runtime.volumes(&has_owner).await?;
     let networks = runtime.networks(&has_owner).await?;
 
-    let mut objects: Vec<&label::Labels> = containers
-        .iter()
-        .map(|container| &container.labels)
-        .collect();
-    objects.extend(volumes.iter().map(|volume| &volume.labels));
-    objects.extend(networks.iter().map(|network| &network.labels));
-
-    // The id of a run alone is not enough: builds are named after their process ids, which repeat on other machines.
-    let mut runs = BTreeMap::new();
-    for labels in objects {
-        if let (Some(run), Some(owner)) = (labels.get(label::RUN), labels.get(label::OWNER)) {
-            runs.insert((run, owner), labels);
-        }
-    }
+    let mut object_labels: Vec<&Labels> = Vec::new();
+    object_labels.extend(containers.iter().map(|container| &container.labels));
+    object_labels.extend(volumes.iter().map(|volume| &volume.labels));
+    object_labels.extend(networks.iter().map(|network| &network.labels));
 
     let mut report = GarbageReport::default();
-    for ((run, owner), labels) in runs {
-        let selector = [
-            format!("{}={run}", label::RUN),
-            format!("{}={owner}", label::OWNER),
-        ];
+    for (run, labels) in group_by_run(object_labels) {
         match owner_liveness(labels, &containers) {
             Some(Liveness::Ended) => {
-                let removal = remove(runtime, &selector, limit, hard).await;
+                let removal = remove(runtime, &run.label_filters(), limit, hard_stop).await;
                 report.removed.extend(removal.removed);
                 report.left.extend(removal.left);
             }
-            Some(Liveness::Unknown(reason)) => {
-                let cluster = labels
-                    .get(label::CLUSTER)
-                    .filter(|name| !name.is_empty())
-                    .cloned();
-                report.uncertain.push(UncertainRun {
-                    run: run.clone(),
-                    cluster,
-                    labels: selector,
-                    reason,
-                });
-            }
+            Some(Liveness::Unknown(reason)) => report.uncertain.push(UncertainRun {
+                run: run.id.to_owned(),
+                cluster: cluster_name(labels),
+                labels: run.label_filters(),
+                reason,
+            }),
             Some(Liveness::Running) | None => {}
         }
     }
     Ok(report)
+}
+
+/// The id of a run alone is not enough: builds are named after their process ids, which repeat on other machines.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct OwnedRun<'a> {
+    id: &'a str,
+    owner: &'a str,
+}
+
+impl OwnedRun<'_> {
+    fn label_filters(&self) -> [String; 2] {
+        [
+            format!("{}={}", label::RUN, self.id),
+            format!("{}={}", label::OWNER, self.owner),
+        ]
+    }
+}
+
+/// Each run, with the labels of one of its objects.
+fn group_by_run(object_labels: Vec<&Labels>) -> BTreeMap<OwnedRun<'_>, &Labels> {
+    let mut runs = BTreeMap::new();
+    for labels in object_labels {
+        if let Some(id) = labels.get(label::RUN)
+            && let Some(owner) = labels.get(label::OWNER)
+        {
+            runs.insert(OwnedRun { id, owner }, labels);
+        }
+    }
+    runs
+}
+
+fn cluster_name(labels: &Labels) -> Option<String> {
+    labels
+        .get(label::CLUSTER)
+        .filter(|name| !name.is_empty())
+        .cloned()
 }

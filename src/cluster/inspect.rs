@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use super::node::{Node, Role, path};
+use super::node::{Node, path};
 use super::running::Cluster;
 use crate::agent::{Call, CallResult, InspectOptions};
 use crate::event::inspection::{AdvertisedUrl, Neighbour};
@@ -16,15 +16,12 @@ use crate::sys::stop::Stop;
 
 /// For how long a node repeats what gets no answer: an election, or the promotion of another node, is over by then.
 const RETRY_TIME: Duration = Duration::from_secs(10);
-/// Timeout of the answer of an agent.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A control plane on which kubeadm has just succeeded.
 #[derive(Clone, Copy)]
 pub struct NewControlPlane<'a> {
-    /// Its cluster.
     pub cluster: &'a Cluster,
-    /// The node.
     pub node: &'a Node,
     /// What kubeadm has done: `init` or `join`.
     pub work: Work,
@@ -59,6 +56,7 @@ impl NewControlPlane<'_> {
         } else {
             RETRY_TIME
         };
+
         let options = InspectOptions {
             host_name: self.node.name.clone(),
             address: self.node.address,
@@ -68,40 +66,42 @@ impl NewControlPlane<'_> {
             probes: self.work == Work::Join,
             retry_for,
         };
-        let CallResult::Inspected { mut inspection } =
-            ask(self.node, Call::Inspect { options }).await?
-        else {
+        let reply = call_agent(self.node, Call::Inspect { options }).await?;
+        let CallResult::Inspected { mut inspection } = reply else {
             return Err(unexpected_reply(self.node));
         };
 
         if let Some(probes) = &mut inspection.probes {
             let urls = probes.advertised.clone().unwrap_or_default();
-            probes.neighbours = self.ask_neighbours(&urls, retry_for, events).await;
+            probes.neighbours = self.probe_from_neighbours(&urls, retry_for, events).await;
         }
         Ok(inspection)
     }
 
-    async fn ask_neighbours(
+    /// Lets the other control planes connect to the node's URLs, in parallel. Returns their results by name.
+    async fn probe_from_neighbours(
         &self,
         urls: &BTreeSet<AdvertisedUrl>,
         retry_for: Duration,
         events: &Bus,
     ) -> BTreeMap<String, Collected<Neighbour>> {
-        let mut asked = Vec::new();
-        for other in self.neighbours(events).await {
-            asked.push(
-                async move { (other.name.clone(), reach_from(other, urls, retry_for).await) },
-            );
+        let mut probes = Vec::new();
+        for neighbour in self.working_neighbours(events).await {
+            probes.push(async move {
+                let result = probe_from(neighbour, urls, retry_for).await;
+                (neighbour.name.clone(), result)
+            });
         }
-        join_all(asked).await.into_iter().collect()
+        join_all(probes).await.into_iter().collect()
     }
 
-    /// The other control planes that work: those whose members answer as voters, or with an external etcd those whose API servers are ready.
-    async fn neighbours(&self, events: &Bus) -> Vec<&Node> {
+    /// The other control planes whose members answer as voters, or with an external etcd those whose API servers are ready.
+    async fn working_neighbours(&self, events: &Bus) -> Vec<&Node> {
         let answering = events.state(|state| state.cluster.answering());
+
         let mut neighbours = Vec::new();
-        for other in &self.cluster.nodes {
-            if other.role != Role::ControlPlane || other.name == self.node.name {
+        for other in self.cluster.control_planes() {
+            if other.name == self.node.name {
                 continue;
             }
             let works = if self.has_member {
@@ -109,33 +109,32 @@ impl NewControlPlane<'_> {
             } else {
                 self.cluster.api_server(other).await.is_ok()
             };
-            neighbours.extend(works.then_some(other.as_ref()));
+            if works {
+                neighbours.push(other.as_ref());
+            }
         }
         neighbours
     }
 }
 
-async fn reach_from(
+async fn probe_from(
     node: &Node,
     urls: &BTreeSet<AdvertisedUrl>,
     retry_for: Duration,
 ) -> Collected<Neighbour> {
-    match ask(
-        node,
-        Call::Reach {
-            urls: urls.clone(),
-            etcd: node.etcd(),
-            retry_for,
-        },
-    )
-    .await?
-    {
+    let call = Call::Reach {
+        urls: urls.clone(),
+        etcd: node.etcd(),
+        retry_for,
+    };
+
+    match call_agent(node, call).await? {
         CallResult::Reached { neighbour } => Ok(neighbour),
         _ => Err(unexpected_reply(node)),
     }
 }
 
-async fn ask(node: &Node, call: Call) -> Collected<CallResult> {
+async fn call_agent(node: &Node, call: Call) -> Collected<CallResult> {
     node.agent()
         .ask(call, AGENT_TIMEOUT)
         .await

@@ -1,225 +1,225 @@
 //! Finds the existing clusters, only by labels.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use thiserror::Error;
 
 use super::load_balancer::LoadBalancer;
-use super::running::{Absent, Cluster, CreateError, Secrets, etcd_tag};
-use super::topology::{Settings, Topology};
-use crate::cluster::node::{Node, NodeError, Role, path};
-use crate::engine::ownership::owner_liveness;
-use crate::engine::{Container, Runtime, RuntimeError, label};
-use crate::sys::owner::Liveness;
+use super::node::{Node, NodeError, NodeIdentity, Role, path};
+use super::running::{Absent, Cluster, Secrets, etcd_tag};
+use super::topology::Settings;
+use crate::engine::label::{self, Labels};
+use crate::engine::{Container, Runtime, RuntimeError};
 
 /// The role label of a load balancer, as in kind and kinder.
-pub(super) const LOAD_BALANCER: &str = "external-load-balancer";
+pub(super) const LOAD_BALANCER_ROLE: &str = "external-load-balancer";
 
 /// The role label of an external etcd, as in kinder.
-pub(super) const EXTERNAL_ETCD: &str = "external-etcd";
+pub(super) const EXTERNAL_ETCD_ROLE: &str = "external-etcd";
 
-/// An existing cluster.
+/// The containers of an existing cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: ExistingCluster
 pub struct Found {
-    /// Its name.
     pub name: String,
     /// The run that made it.
+    // RENAME: run_id
     pub run: String,
     /// The process that it is removed with, if any.
     pub owner: Option<String>,
-    /// Its node containers by index, control planes first.
+    /// By index, control planes first.
     pub nodes: Vec<Container>,
-    /// Its load balancer.
     pub load_balancer: Option<Container>,
-    /// Its external etcd.
     pub external_etcd: Option<Container>,
 }
 
-/// Who made an object with these labels.
-fn describe_maker(labels: &label::Labels, containers: &[Container]) -> String {
-    let Some(run) = labels.get(label::RUN) else {
-        return "not made by joinder".to_owned();
-    };
-    match owner_liveness(labels, containers) {
-        Some(Liveness::Running) => format!(
-            "run {run} of a joinder that still runs ({})",
-            labels[label::OWNER]
-        ),
-        Some(Liveness::Ended) => {
-            format!("left behind by run {run}, whose process is gone (`joinder gc` removes it)")
+impl Found {
+    /// The cluster that a container with these labels belongs to, still without containers.
+    fn from_labels(labels: &Labels) -> Self {
+        Self {
+            name: label_or_empty(labels, label::CLUSTER),
+            run: label_or_empty(labels, label::RUN),
+            owner: labels.get(label::OWNER).cloned(),
+            nodes: Vec::new(),
+            load_balancer: None,
+            external_etcd: None,
         }
-        Some(Liveness::Unknown(why)) => {
-            format!("run {run} of a joinder that may still run ({why})")
-        }
-        None => format!("made by run {run}"),
     }
+
+    fn add_container(&mut self, container: Container) {
+        match label_or_empty(&container.labels, label::ROLE).as_str() {
+            role if Role::of(role).is_some() => self.nodes.push(container),
+            LOAD_BALANCER_ROLE => self.load_balancer = Some(container),
+            EXTERNAL_ETCD_ROLE => self.external_etcd = Some(container),
+            _ => {}
+        }
+    }
+
+    fn describe_node_states(&self) -> String {
+        let states: Vec<String> = self
+            .nodes
+            .iter()
+            .map(|node| format!("{} {}", node.name, node.state))
+            .collect();
+        states.join(", ")
+    }
+
+    /// The container at the cluster's endpoint, with its address and ports: the load balancer if it has an address, or else the
+    /// first node.
+    async fn find_endpoint_container(
+        &self,
+        first_node: &Node,
+        runtime: &dyn Runtime,
+    ) -> Result<Container, RuntimeError> {
+        let node_container = runtime.container(&first_node.name).await?;
+
+        if let Some(listed) = &self.load_balancer {
+            let load_balancer = runtime.container(&listed.name).await?;
+            if load_balancer.address.is_some() {
+                return Ok(load_balancer);
+            }
+        }
+        Ok(node_container)
+    }
+
+    async fn find_etcd_tag(&self, runtime: &dyn Runtime) -> Result<Option<String>, RuntimeError> {
+        let Some(image) = runtime.image(&self.nodes[0].image).await? else {
+            return Ok(None);
+        };
+        Ok(image
+            .labels
+            .get(label::ETCD)
+            .map(|version| etcd_tag(version)))
+    }
+
+    async fn find_external_etcd_url(
+        &self,
+        runtime: &dyn Runtime,
+    ) -> Result<Option<String>, RuntimeError> {
+        let Some(listed) = &self.external_etcd else {
+            return Ok(None);
+        };
+        let address = runtime.container(&listed.name).await?.address;
+        Ok(address.map(external_etcd_url))
+    }
+}
+
+pub(super) fn external_etcd_url(address: Ipv4Addr) -> String {
+    format!("http://{address}:{}", path::ETCD_CLIENT_PORT)
 }
 
 /// Why a cluster cannot be used.
 #[derive(Debug, Error)]
 pub enum InventoryError {
-    /// No cluster has this name.
-    #[error("no cluster {name:?}{}", if others.is_empty() { "; there are no clusters".to_owned() } else { format!("; there are: {}", others.join(", ")) })]
+    #[error("no cluster {name:?}; {}", describe_existing(.others))]
+    // RENAME: NoSuchCluster
     NoSuch {
-        /// The name.
         name: String,
-        /// The existing ones.
+        /// The names of the existing clusters.
         others: Vec<String>,
     },
-    /// None of its nodes runs.
     #[error("cluster {name:?} has no running control plane or etcd node: {states}")]
-    Down {
-        /// The name.
-        name: String,
-        /// The states of its nodes.
-        states: String,
-    },
-    /// The engine reported an error.
+    Down { name: String, states: String },
     #[error(transparent)]
     Engine(#[from] RuntimeError),
-    /// A node did not answer.
     #[error(transparent)]
     Node(#[from] NodeError),
 }
 
-/// All clusters, sorted by name.
-///
-/// # Errors
-/// The engine's.
-pub async fn clusters(runtime: &dyn Runtime) -> Result<Vec<Found>, RuntimeError> {
-    let mut found: BTreeMap<String, Found> = BTreeMap::new();
-    for container in runtime.containers(&[label::CLUSTER.to_owned()]).await? {
-        let labels = &container.labels;
-        let text = |key: &str| labels.get(key).cloned().unwrap_or_default();
-        let name = text(label::CLUSTER);
-        let entry = found.entry(name.clone()).or_insert_with(|| Found {
-            name,
-            run: text(label::RUN),
-            owner: labels.get(label::OWNER).cloned(),
-            nodes: Vec::new(),
-            load_balancer: None,
-            external_etcd: None,
-        });
-        match text(label::ROLE).as_str() {
-            role if Role::of(role).is_some() => entry.nodes.push(container),
-            LOAD_BALANCER => entry.load_balancer = Some(container),
-            EXTERNAL_ETCD => entry.external_etcd = Some(container),
-            _ => {}
-        }
+fn describe_existing(clusters: &[String]) -> String {
+    if clusters.is_empty() {
+        "there are no clusters".to_owned()
+    } else {
+        format!("there are: {}", clusters.join(", "))
     }
-    for entry in found.values_mut() {
-        entry.nodes.sort_by_key(index);
-    }
-    Ok(found.into_values().collect())
 }
 
-/// One cluster by name.
+/// All clusters, sorted by name.
+// RENAME: list_clusters
+pub async fn clusters(runtime: &dyn Runtime) -> Result<Vec<Found>, RuntimeError> {
+    let mut by_name = BTreeMap::new();
+    for container in runtime.containers(&[label::CLUSTER.to_owned()]).await? {
+        let name = label_or_empty(&container.labels, label::CLUSTER);
+        let cluster = by_name
+            .entry(name)
+            .or_insert_with(|| Found::from_labels(&container.labels));
+        cluster.add_container(container);
+    }
+
+    for cluster in by_name.values_mut() {
+        cluster.nodes.sort_by_key(node_index);
+    }
+    Ok(by_name.into_values().collect())
+}
+
+/// The cluster of this name.
 ///
 /// # Errors
 /// [`InventoryError::NoSuch`] with the names of the existing clusters.
+// RENAME: find_cluster
 pub async fn find(runtime: &dyn Runtime, name: &str) -> Result<Found, InventoryError> {
-    let all = clusters(runtime).await?;
-    let others = all.iter().map(|c| c.name.clone()).collect();
-    all.into_iter()
-        .find(|c| c.name == name)
-        .ok_or_else(|| InventoryError::NoSuch {
-            name: name.to_owned(),
-            others,
-        })
+    let mut others = Vec::new();
+    for cluster in clusters(runtime).await? {
+        if cluster.name == name {
+            return Ok(cluster);
+        }
+        others.push(cluster.name);
+    }
+
+    Err(InventoryError::NoSuch {
+        name: name.to_owned(),
+        others,
+    })
 }
 
 /// Connects to the running nodes of an existing cluster; the others are listed in [`Cluster::absent`].
-///
-/// # Errors
-/// [`InventoryError`].
 pub async fn attach(
     runtime: &Arc<dyn Runtime>,
     name: &str,
     limit: Duration,
 ) -> Result<Cluster, InventoryError> {
-    let found = find(runtime.as_ref(), name).await?;
-    let (mut nodes, mut absent) = (Vec::new(), Vec::new());
-    for container in &found.nodes {
-        let node = if container.state == "running" {
-            node_of(runtime, container, limit).await?
-        } else {
-            None
-        };
-        let state = if container.state == "running" {
-            "without an address"
-        } else {
-            container.state.as_str()
-        };
-        match node {
-            Some(node) => nodes.push(Arc::new(node)),
-            None => absent.push(Absent {
-                name: container.name.clone(),
-                role: role_of(container),
-                index: index(container),
-                state: state.to_owned(),
-            }),
-        }
-    }
-    if nodes.first().is_none_or(|n| !n.role.has_member()) {
-        let states: Vec<String> = found
-            .nodes
-            .iter()
-            .map(|n| format!("{} {}", n.name, n.state))
-            .collect();
+    let existing = find(runtime.as_ref(), name).await?;
+
+    let AttachedNodes { nodes, absent } = attach_nodes(runtime, &existing.nodes, limit).await?;
+    let Some(first_node) = nodes.first().filter(|node| node.role.has_member()) else {
         return Err(InventoryError::Down {
             name: name.to_owned(),
-            states: states.join(", "),
+            states: existing.describe_node_states(),
         });
-    }
-    let mut front = runtime.container(&nodes[0].name).await?;
-    let mut load_balancer = None;
-    if let Some(container) = found.load_balancer {
-        let whole = runtime.container(&container.name).await?;
-        if whole.address.is_some() {
-            front = whole;
-        }
-        load_balancer = Some(Arc::new(LoadBalancer::existing(
-            container.name,
-            runtime.clone(),
-        )));
-    }
-    let endpoint = format!(
-        "{}:{}",
-        front.address.unwrap_or(nodes[0].address),
-        path::API_PORT
-    );
-    let kubernetes = match nodes[0].role {
-        Role::Etcd => String::new(),
-        _ => String::from_utf8_lossy(&nodes[0].read(path::VERSION).await.unwrap_or_default())
-            .trim()
-            .to_owned(),
     };
-    let image = runtime.image(&found.nodes[0].image).await?;
-    let etcd_tag = image.and_then(|image| {
-        image
-            .labels
-            .get(label::ETCD)
-            .map(|version| etcd_tag(version))
-    });
-    let mut external_etcd = None;
-    if let Some(container) = &found.external_etcd {
-        let address = runtime.container(&container.name).await?.address;
-        external_etcd = address.map(|address| format!("http://{address}:{}", path::CLIENT_PORT));
-    }
+
+    let endpoint = existing
+        .find_endpoint_container(first_node, runtime.as_ref())
+        .await?;
+    let endpoint_address = endpoint.address.unwrap_or(first_node.address);
+    let kubernetes = match first_node.role {
+        Role::Etcd => String::new(),
+        Role::ControlPlane | Role::Worker => first_node
+            .read_kubernetes_version()
+            .await
+            .unwrap_or_default(),
+    };
+    let etcd_tag = existing.find_etcd_tag(runtime.as_ref()).await?;
+    let external_etcd = existing.find_external_etcd_url(runtime.as_ref()).await?;
+    let load_balancer = existing
+        .load_balancer
+        .map(|container| Arc::new(LoadBalancer::existing(container.name, runtime.clone())));
+
     Ok(Cluster {
-        name: found.name,
+        name: existing.name,
         nodes,
-        endpoint,
-        host_port: front.ports.get(&path::API_PORT).copied().unwrap_or(0),
+        endpoint: format!("{endpoint_address}:{}", path::API_PORT),
+        host_port: endpoint.ports.get(&path::API_PORT).copied().unwrap_or(0),
         kubernetes,
         skew: BTreeMap::new(),
         etcd_tag,
         kubeadm: Settings::default(),
         // they are not stored: a later join makes new ones with kubeadm
         secrets: Secrets::default(),
-        starts: Arc::default(),
+        etcd_starts: Arc::default(),
         absent,
         pod_ranges: BTreeMap::new(),
         load_balancer,
@@ -227,85 +227,68 @@ pub async fn attach(
     })
 }
 
-/// Refuses names that are taken by an existing cluster, network or container. Docker before 25 would create a second network
-/// of the same name, and then refuse to use either.
-///
-/// # Errors
-/// [`CreateError::Taken`] with who made it.
-pub async fn refuse_taken(topology: &Topology, runtime: &dyn Runtime) -> Result<(), CreateError> {
-    let name = topology.name.as_str();
-    let containers = runtime
-        .containers(&[format!("{}={name}", label::CLUSTER)])
-        .await?;
-    if let Some(container) = containers.first() {
-        let owner = describe_maker(&container.labels, &containers);
-        let help = format!("choose another --name, or `joinder delete cluster --name {name}`");
-        return Err(CreateError::Taken(format!(
-            "cluster {name:?} already exists, {owner}: {help}"
-        )));
-    }
-    if let Some(network) = runtime
-        .networks(&[])
-        .await?
-        .into_iter()
-        .find(|n| n.name == name)
-    {
-        let owner = describe_maker(&network.labels, &containers);
-        return Err(CreateError::Taken(format!(
-            "a network {name:?} already exists, {owner}: choose another --name"
-        )));
-    }
-    let balancer = topology.load_balancer_name();
-    let etcd = topology
-        .extras
-        .external_etcd
-        .as_ref()
-        .map(|_| topology.external_etcd_name());
-    let ours = |name: &str| {
-        etcd.as_deref() == Some(name)
-            || topology.nodes.iter().any(|n| n.name == name)
-            || (topology.load_balancer && balancer == name)
-    };
-    if let Some(Container { name, image, .. }) = runtime
-        .containers(&[])
-        .await?
-        .into_iter()
-        .find(|c| ours(&c.name))
-    {
-        let help = "choose another --name, or remove it";
-        return Err(CreateError::Taken(format!(
-            "container {name} already exists, made from {image} and not by joinder: {help}"
-        )));
-    }
-    Ok(())
+#[derive(Default)]
+struct AttachedNodes {
+    nodes: Vec<Arc<Node>>,
+    absent: Vec<Absent>,
 }
 
-/// Connects to a running node container; `None` if it has no address, or no longer has one.
-pub(super) async fn node_of(
+async fn attach_nodes(
     runtime: &Arc<dyn Runtime>,
-    container: &Container,
+    containers: &[Container],
+    limit: Duration,
+) -> Result<AttachedNodes, InventoryError> {
+    let mut attached = AttachedNodes::default();
+    for container in containers {
+        if container.state != "running" {
+            attached
+                .absent
+                .push(absent_node(container, &container.state));
+            continue;
+        }
+
+        match attach_node(runtime, container, limit).await? {
+            Some(node) => attached.nodes.push(Arc::new(node)),
+            None => attached
+                .absent
+                .push(absent_node(container, "without an address")),
+        }
+    }
+    Ok(attached)
+}
+
+/// Connects to a running node container; `None` if it has no address.
+pub(super) async fn attach_node(
+    runtime: &Arc<dyn Runtime>,
+    listed: &Container,
     limit: Duration,
 ) -> Result<Option<Node>, InventoryError> {
-    let role = role_of(container);
-    let whole = runtime.container(&container.name).await?;
-    let Some(address) = whole.address else {
+    let inspected = runtime.container(&listed.name).await?;
+    let Some(address) = inspected.address else {
         return Ok(None);
     };
-    Ok(Some(
-        Node::attach(
-            whole.name.clone(),
-            role,
-            index(&whole),
-            address,
-            runtime,
-            limit,
-        )
-        .await?,
-    ))
+
+    let identity = NodeIdentity {
+        role: node_role(listed),
+        index: node_index(&inspected),
+        name: inspected.name,
+        address,
+    };
+    let node = Node::attach(identity, runtime, limit).await?;
+    Ok(Some(node))
+}
+
+fn absent_node(container: &Container, state: &str) -> Absent {
+    Absent {
+        name: container.name.clone(),
+        role: node_role(container),
+        index: node_index(container),
+        state: state.to_owned(),
+    }
 }
 
 /// The role in its label; default: control plane.
-pub(super) fn role_of(container: &Container) -> Role {
+pub(super) fn node_role(container: &Container) -> Role {
     container
         .labels
         .get(label::ROLE)
@@ -313,10 +296,15 @@ pub(super) fn role_of(container: &Container) -> Role {
         .unwrap_or(Role::ControlPlane)
 }
 
-pub(super) fn index(container: &Container) -> u8 {
+/// The index in its label; without one, it sorts last.
+pub(super) fn node_index(container: &Container) -> u8 {
     container
         .labels
         .get(label::INDEX)
-        .and_then(|i| i.parse().ok())
+        .and_then(|index| index.parse().ok())
         .unwrap_or(u8::MAX)
+}
+
+fn label_or_empty(labels: &Labels, key: &str) -> String {
+    labels.get(key).cloned().unwrap_or_default()
 }

@@ -9,27 +9,20 @@ use std::path::{Path, PathBuf};
 
 use thiserror::Error;
 
+use super::node::{NodeError, path};
 use super::running::Cluster;
 use crate::agent::AgentError;
-use crate::cluster::node::{NodeError, path};
+use crate::engine::Fault;
 use crate::engine::label::{KUBECONFIG, Labels, RUN};
-use crate::engine::{Fault, RuntimeError};
 use crate::sys::file::write_atomic;
 
 /// Why the kubeconfig could not be written.
 #[derive(Debug, Error)]
 pub enum KubeconfigError {
-    /// The node did not return it.
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// The file could not be written.
     #[error("cannot write the kubeconfig {}: {source}", path.display())]
-    Write {
-        /// The file.
-        path: PathBuf,
-        /// Why.
-        source: io::Error,
-    },
+    Write { path: PathBuf, source: io::Error },
 }
 
 impl Cluster {
@@ -44,28 +37,28 @@ impl Cluster {
                 why: "there is no kubeconfig: the cluster is etcd alone".into(),
             }));
         }
-        let bytes = match self.first().read(path::ADMIN_CONF).await {
-            Err(NodeError::Engine(e)) if e.is(Fault::NotFound) => {
-                let said = format!("kubeadm init has not run there ({})", e.said);
-                return Err(NodeError::Engine(RuntimeError { said, ..e }));
-            }
-            read => read?,
-        };
+
+        let bytes = self
+            .first()
+            .read(path::ADMIN_CONF)
+            .await
+            .map_err(explain_missing_file)?;
         let text = String::from_utf8_lossy(&bytes).into_owned();
-        let outside = format!("https://127.0.0.1:{}", self.host_port);
-        Ok(if internal {
-            text
-        } else {
-            text.replace(&format!("https://{}", self.endpoint), &outside)
-        })
+        if internal {
+            return Ok(text);
+        }
+
+        let internal_url = format!("https://{}", self.endpoint);
+        let host_url = format!("https://127.0.0.1:{}", self.host_port);
+        Ok(text.replace(&internal_url, &host_url))
     }
 
     /// Writes the kubeconfig of the cluster that `run` made to `file`, for its owner only.
-    ///
-    /// # Errors
-    /// [`KubeconfigError`].
+    // RENAME: write_kubeconfig
     pub async fn keep_kubeconfig(&self, run: &str, file: &Path) -> Result<(), KubeconfigError> {
-        let text = format!("{}\n{}", mark(run), self.kubeconfig(false).await?);
+        let kubeconfig = self.kubeconfig(false).await?;
+        let text = format!("{}\n{kubeconfig}", marker_line(run));
+
         write_atomic(file, text.as_bytes(), 0o600).map_err(|source| KubeconfigError::Write {
             path: file.to_owned(),
             source,
@@ -73,54 +66,66 @@ impl Cluster {
     }
 }
 
+fn explain_missing_file(mut error: NodeError) -> NodeError {
+    if let NodeError::Engine(engine_error) = &mut error
+        && engine_error.is(Fault::NotFound)
+    {
+        engine_error.said = format!("kubeadm init has not run there ({})", engine_error.said);
+    }
+    error
+}
+
 /// The first line of the file.
-fn mark(run: &str) -> String {
+fn marker_line(run: &str) -> String {
     format!("# written by joinder, run {run}; removed with the cluster")
 }
 
 /// A kubeconfig that is removed with its cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct KeptFile {
+pub(super) struct KubeconfigFile {
     path: PathBuf,
     run: String,
 }
 
-impl KeptFile {
-    /// The one that the labels name.
-    pub(super) fn of(labels: &Labels) -> Option<Self> {
+impl KubeconfigFile {
+    pub(super) fn from_labels(labels: &Labels) -> Option<Self> {
         Some(Self {
             path: labels.get(KUBECONFIG)?.into(),
             run: labels.get(RUN)?.clone(),
         })
     }
 
-    /// `file PATH`.
-    pub(super) fn name(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         format!("file {}", self.path.display())
     }
 
     /// Removes it; `false` if there is no file that this run wrote.
     pub(super) fn remove(&self) -> io::Result<bool> {
-        let file = match fs::File::open(&self.path) {
-            Err(e)
-                if matches!(
-                    e.kind(),
-                    io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
-                ) =>
-            {
-                return Ok(false);
-            }
-            file => file?,
-        };
-        let mut first = String::new();
-        // a file that is not text is not ours either
-        let ours = BufReader::new(file).read_line(&mut first).is_ok()
-            && first.trim_end() == mark(&self.run);
-        if ours {
-            fs::remove_file(&self.path)?;
+        if !self.was_written_by_run()? {
+            return Ok(false);
         }
-        Ok(ours)
+        fs::remove_file(&self.path)?;
+        Ok(true)
     }
+
+    fn was_written_by_run(&self) -> io::Result<bool> {
+        let file = match fs::File::open(&self.path) {
+            Ok(file) => file,
+            Err(error) if is_missing(&error) => return Ok(false),
+            Err(error) => return Err(error),
+        };
+
+        let mut first_line = String::new();
+        let is_text = BufReader::new(file).read_line(&mut first_line).is_ok();
+        Ok(is_text && first_line.trim_end() == marker_line(&self.run))
+    }
+}
+
+fn is_missing(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+    )
 }
 
 #[cfg(test)]
@@ -131,24 +136,23 @@ mod tests {
     fn only_the_file_that_the_run_wrote_is_removed() {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("kubeconfig");
-        let labels = |run: &str| {
-            Labels::from([
-                (RUN.to_owned(), run.to_owned()),
-                (KUBECONFIG.to_owned(), path.display().to_string()),
-            ])
-        };
-        let file = KeptFile::of(&labels("r1")).expect("told");
+        let labels = Labels::from([
+            (RUN.to_owned(), "r1".to_owned()),
+            (KUBECONFIG.to_owned(), path.display().to_string()),
+        ]);
+        let file = KubeconfigFile::from_labels(&labels).expect("both labels");
+
         assert!(!file.remove().expect("nothing there"));
-        for (text, goes) in [
+        for (text, is_removed) in [
             ("apiVersion: v1\n", false),
             ("", false),
-            (&format!("{}\nx", mark("r2")), false),
-            (&format!("{}\nx", mark("r1")), true),
+            (&format!("{}\nx", marker_line("r2")), false),
+            (&format!("{}\nx", marker_line("r1")), true),
         ] {
             fs::write(&path, text).expect("written");
-            assert_eq!(file.remove().expect("looked at"), goes, "{text}");
-            assert_eq!(path.exists(), !goes, "{text}");
+            assert_eq!(file.remove().expect("read"), is_removed, "{text}");
+            assert_eq!(path.exists(), !is_removed, "{text}");
         }
-        assert_eq!(KeptFile::of(&Labels::new()), None);
+        assert_eq!(KubeconfigFile::from_labels(&Labels::new()), None);
     }
 }

@@ -3,25 +3,29 @@
 //! Its backends are stored only in a file in the container, so that other joinder processes find them.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 
 use tokio::sync::Mutex;
 
+use super::node::path::API_PORT;
+use super::node::{NodeFile, Overrides, archive_with_agent};
 use crate::agent::{self, BACKENDS};
-use crate::cluster::node::path::API_PORT;
-use crate::cluster::node::{Overrides, archive_with_agent};
 use crate::engine::{ContainerSpec, Fault, Runtime, RuntimeError, Tar, api};
 
 /// How often a change is repeated that another process overwrites.
-const TRIES: usize = 5;
+const MAX_ATTEMPTS: usize = 5;
+
+/// The addresses of the nodes that get connections, by name.
+pub(super) type Backends = BTreeMap<String, Ipv4Addr>;
 
 /// A running load balancer.
 pub(super) struct LoadBalancer {
     name: String,
     runtime: Arc<dyn Runtime>,
-    /// The current backends; `None` if other processes may change them.
-    backends: Mutex<Option<BTreeMap<String, Ipv4Addr>>>,
+    /// `None` if other processes may change the backends.
+    cached_backends: Mutex<Option<Backends>>,
 }
 
 impl LoadBalancer {
@@ -31,110 +35,121 @@ impl LoadBalancer {
         overrides: &Overrides,
         runtime: &Arc<dyn Runtime>,
     ) -> Result<Self, RuntimeError> {
-        let this = Self {
-            name: spec.name.clone(),
-            runtime: runtime.clone(),
-            backends: Mutex::new(Some(BTreeMap::new())),
-        };
-        spec.entrypoint = [
-            agent::PATH,
-            agent::COMMAND,
-            "--balance",
-            &API_PORT.to_string(),
-        ]
-        .map(str::to_owned)
-        .into();
+        spec.entrypoint = vec![
+            agent::PATH.into(),
+            agent::COMMAND.into(),
+            "--balance".into(),
+            API_PORT.to_string(),
+        ];
         spec.stop_signal = Some("SIGTERM".into());
         runtime.create(&spec).await?;
-        let backends = (
-            BACKENDS.to_owned(),
-            0o644,
-            list(&BTreeMap::new()).into_bytes(),
-        );
-        this.put(archive_with_agent(overrides, &[backends])).await?;
+
+        let load_balancer = Self {
+            name: spec.name.clone(),
+            runtime: runtime.clone(),
+            cached_backends: Mutex::new(Some(Backends::new())),
+        };
+        let backends_file = NodeFile::new(BACKENDS, 0o644, format_backends(&Backends::new()));
+        load_balancer
+            .put_files(archive_with_agent(overrides, &[backends_file]))
+            .await?;
+
         runtime.start(&spec.name).await?;
-        Ok(this)
+        Ok(load_balancer)
     }
 
-    /// An existing one.
     pub(super) fn existing(name: String, runtime: Arc<dyn Runtime>) -> Self {
         Self {
             name,
             runtime,
-            backends: Mutex::new(None),
+            cached_backends: Mutex::new(None),
         }
     }
 
-    /// The nodes that it forwards to.
-    pub(super) async fn backends(&self) -> Result<BTreeMap<String, Ipv4Addr>, RuntimeError> {
-        let mut tar = Vec::new();
-        self.runtime.get(&self.name, BACKENDS, &mut tar).await?;
-        let text =
-            api::only_file(&tar).map_err(|e| self.failed("read the backends of", e.to_string()))?;
-        Ok(parse(&String::from_utf8_lossy(&text)))
-    }
-
     /// Changes the backends; open connections stay. A change that could not be written is not remembered, so that it can be tried again.
-    pub(super) async fn change(
+    pub(super) async fn update_backends(
         &self,
-        change: impl Fn(&mut BTreeMap<String, Ipv4Addr>),
+        update: impl Fn(&mut Backends),
     ) -> Result<(), RuntimeError> {
-        let mut known = self.backends.lock().await;
-        for _ in 0..TRIES {
-            let before = match &*known {
+        let mut cached = self.cached_backends.lock().await;
+
+        for _ in 0..MAX_ATTEMPTS {
+            let current = match &*cached {
                 Some(backends) => backends.clone(),
-                None => self.backends().await?,
+                None => self.read_backends().await?,
             };
-            let mut changed = before.clone();
-            change(&mut changed);
-            if changed == before {
+            let mut updated = current.clone();
+            update(&mut updated);
+            if updated == current {
                 return Ok(());
             }
-            self.put(Tar::of_file(BACKENDS, 0o644, list(&changed).as_bytes()))
-                .await?;
-            if known.is_some() {
-                *known = Some(changed);
+
+            self.write_backends(&updated).await?;
+            if cached.is_some() {
+                *cached = Some(updated);
                 return Ok(());
             }
             // another process may have overwritten this change with what it had read before: check it
         }
-        Err(self.failed(
+
+        Err(self.error(
             "write the backends of",
             "another process keeps changing them".into(),
         ))
     }
 
-    async fn put(&self, files: std::io::Result<Tar>) -> Result<(), RuntimeError> {
-        let files = files.map_err(|e| self.failed("prepare the files of", e.to_string()))?;
-        self.runtime.put(&self.name, files).await
+    async fn read_backends(&self) -> Result<Backends, RuntimeError> {
+        let mut tar = Vec::new();
+        self.runtime.get(&self.name, BACKENDS, &mut tar).await?;
+
+        let contents = api::only_file(&tar)
+            .map_err(|error| self.error("read the backends of", error.to_string()))?;
+        Ok(parse_backends(&String::from_utf8_lossy(&contents)))
     }
 
-    fn failed(&self, op: &'static str, said: String) -> RuntimeError {
+    async fn write_backends(&self, backends: &Backends) -> Result<(), RuntimeError> {
+        let text = format_backends(backends);
+        self.put_files(Tar::of_file(BACKENDS, 0o644, text.as_bytes()))
+            .await
+    }
+
+    async fn put_files(&self, archive: io::Result<Tar>) -> Result<(), RuntimeError> {
+        let archive =
+            archive.map_err(|error| self.error("prepare the files of", error.to_string()))?;
+        self.runtime.put(&self.name, archive).await
+    }
+
+    fn error(&self, operation: &'static str, message: String) -> RuntimeError {
         RuntimeError {
-            op,
+            op: operation,
             target: self.name.clone(),
-            said,
+            said: message,
             fault: Fault::Other,
         }
     }
 }
 
-fn list(backends: &BTreeMap<String, Ipv4Addr>) -> String {
-    let lines = backends
-        .iter()
-        .map(|(node, address)| format!("{address}:{API_PORT} {node}\n"));
-    std::iter::once("# API servers that get connections; joinder writes this file\n".to_owned())
-        .chain(lines)
-        .collect()
+fn format_backends(backends: &Backends) -> String {
+    let mut text = "# API servers that get connections; joinder writes this file\n".to_owned();
+    text.extend(
+        backends
+            .iter()
+            .map(|(node, address)| format!("{address}:{API_PORT} {node}\n")),
+    );
+    text
 }
 
-/// Parses the output of [`list`].
-fn parse(text: &str) -> BTreeMap<String, Ipv4Addr> {
-    let backend = |line: &str| {
-        let (address, node) = line.split_once(' ')?;
-        Some((node.to_owned(), *address.parse::<SocketAddrV4>().ok()?.ip()))
-    };
-    text.lines().filter_map(backend).collect()
+/// Parses the output of [`format_backends`].
+fn parse_backends(text: &str) -> Backends {
+    let mut backends = Backends::new();
+    for line in text.lines() {
+        if let Some((socket, node)) = line.split_once(' ')
+            && let Ok(socket) = socket.parse::<SocketAddrV4>()
+        {
+            backends.insert(node.to_owned(), *socket.ip());
+        }
+    }
+    backends
 }
 
 #[cfg(test)]
@@ -147,11 +162,13 @@ mod tests {
             ("b".into(), Ipv4Addr::new(10, 0, 0, 2)),
             ("a".into(), Ipv4Addr::new(10, 0, 0, 1)),
         ]);
-        let text = list(&backends);
+
+        let text = format_backends(&backends);
+
         assert!(
             text.starts_with("# ") && text.ends_with("\n10.0.0.1:6443 a\n10.0.0.2:6443 b\n"),
             "{text}"
         );
-        assert_eq!(parse(&text), backends);
+        assert_eq!(parse_backends(&text), backends);
     }
 }

@@ -3,22 +3,29 @@
 //! Networks, addresses, load balancer and readiness belong here; what kubeadm does on the nodes does not.
 
 mod create;
+mod create_options;
 pub mod deployment;
+mod etcd_flags;
 mod etcd_only;
 mod etcd_queries;
 mod export;
 mod fork;
+mod fork_readiness;
 mod garbage;
+mod host_port;
+mod images;
 mod inspect;
 mod inventory;
 mod kubeconfig;
 mod load_balancer;
+mod name_clash;
 mod network;
 pub mod node;
 mod node_objects;
 pub mod observe;
 mod pod_routes;
 mod pod_subnet;
+mod provision;
 mod readiness;
 mod remove;
 mod resize;
@@ -28,27 +35,30 @@ mod selector_match;
 mod selector_plan;
 mod skew;
 mod topology;
+mod topology_error;
 mod tracker;
 mod unfreeze;
 mod workload_status;
 
-pub use create::{Creation, create};
+pub use create::create;
+pub use create_options::Creation;
 pub use etcd_only::peer_url;
 pub use etcd_queries::{member_list, status};
-pub use fork::{ForkError, Saved};
+pub use fork::{ForkError, SaveRefusal, Saved};
 pub use garbage::{GarbageReport, UncertainRun, collect_garbage};
+pub use images::Images;
 pub use inspect::NewControlPlane;
-pub use inventory::{Found, InventoryError, attach, clusters, find, refuse_taken};
+pub use inventory::{Found, InventoryError, attach, clusters, find};
 pub use kubeconfig::KubeconfigError;
+pub use name_clash::refuse_taken;
 pub use network::{RANGE, free_subnets, span};
 pub use pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
-pub use remove::{Gone, remove, remove_node};
+pub use remove::{RemovalReport, remove, remove_node};
 pub(crate) use running::etcd_tag;
-pub use running::{Absent, Cluster, CreateError, Secrets, Start};
+pub use running::{Absent, Cluster, CreateError, EtcdStart, Secrets};
 pub use select::{SelectError, only, select};
 pub use selector_match::means;
 pub(crate) use selector_plan::{Empty, FIRST, look_up, short};
-pub use topology::{
-    DEFAULT_NAME, EtcdAlone, Extras, Images, NodePlace, Settings, Topology, TopologyError,
-};
+pub use topology::{DEFAULT_NAME, EtcdAlone, Extras, NodePlace, Settings, Topology};
+pub use topology_error::TopologyError;
 pub use tracker::{Followed, Following};

@@ -10,134 +10,163 @@ use crate::engine::{Fault, Network, NetworkSpec, Runtime, RuntimeError};
 
 /// Subnets are taken from this range. It does not overlap with the engine's own pools (172.17–31, 192.168), Kubernetes' services
 /// (10.96/12) and joinder's pods (10.244/16).
-const FIRST_TWO: [u8; 2] = [10, 213];
-
-/// [`FIRST_TWO`] in CIDR form.
+// RENAME: NETWORK_RANGE
 pub const RANGE: &str = "10.213.0.0/16";
 
+/// The subnet of [`RANGE`] with this third byte.
+fn nth_subnet(number: u8) -> Subnet {
+    Subnet([10, 213, number])
+}
+
 /// How many subnets of [`RANGE`] are free, next to these networks.
+// RENAME: count_free_subnets
 pub fn free_subnets(networks: &[Network]) -> usize {
-    let [a, b] = FIRST_TWO;
     (0..=u8::MAX)
-        .filter(|c| {
-            !networks
-                .iter()
-                .any(|network| overlaps(network, Subnet([a, b, *c])))
-        })
+        .map(nth_subnet)
+        .filter(|subnet| is_free(*subnet, networks))
         .count()
+}
+
+fn is_free(subnet: Subnet, networks: &[Network]) -> bool {
+    !networks.iter().any(|network| overlaps(network, subnet))
 }
 
 /// Does the network have addresses of this subnet?
 pub(super) fn overlaps(network: &Network, subnet: Subnet) -> bool {
-    let first = u32::from(subnet.host(0));
-    network
-        .subnet
-        .as_deref()
-        .and_then(span)
-        .is_some_and(|(from, to)| from <= first + 255 && first <= to)
+    let Some((first, last)) = network.subnet.as_deref().and_then(span) else {
+        return false;
+    };
+    first <= u32::from(subnet.host(u8::MAX)) && u32::from(subnet.host(0)) <= last
 }
 
-/// First and last address of `10.213.0.0/16`; `None` if the text is not an IPv4 range.
+/// First and last address of a range such as `10.213.0.0/16`; `None` if the text is not an IPv4 range.
+// RENAME: parse_address_range
 pub fn span(cidr: &str) -> Option<(u32, u32)> {
-    let (address, bits) = cidr.trim().split_once('/')?;
-    let bits: u32 = bits.parse().ok().filter(|bits| *bits <= 32)?;
-    let rest = u32::MAX.checked_shr(bits).unwrap_or(0);
-    let first = u32::from(address.parse::<Ipv4Addr>().ok()?) & !rest;
-    Some((first, first | rest))
+    let (address, prefix_len) = cidr.trim().split_once('/')?;
+    let address: Ipv4Addr = address.parse().ok()?;
+    let prefix_len: u32 = prefix_len.parse().ok()?;
+    if prefix_len > 32 {
+        return None;
+    }
+
+    let host_mask = u32::MAX.checked_shr(prefix_len).unwrap_or(0);
+    let first = u32::from(address) & !host_mask;
+    Some((first, first | host_mask))
 }
 
-/// Creates the network, in `wanted` or in the next free subnet.
+/// Creates the network, in the requested subnet or else in the next free one.
 ///
 /// # Errors
-/// [`Fault::SubnetTaken`] if `wanted` is taken, naming the network that has it, or if no subnet is free.
+/// [`Fault::SubnetTaken`] if the requested subnet is taken, naming the network that has it, or if no subnet is free.
 pub(super) async fn create(
     runtime: &dyn Runtime,
     name: &str,
-    wanted: Option<Subnet>,
+    requested: Option<Subnet>,
     labels: Labels,
 ) -> Result<Subnet, RuntimeError> {
-    if let Some(subnet) = wanted {
-        return create_at(runtime, name, subnet, labels)
-            .await
-            .map(|()| subnet);
+    match requested {
+        Some(subnet) => create_in_subnet(runtime, name, subnet, labels).await,
+        None => create_in_free_subnet(runtime, name, labels).await,
     }
-    let taken: Vec<String> = runtime
-        .networks(&[])
-        .await?
+}
+
+async fn create_in_free_subnet(
+    runtime: &dyn Runtime,
+    name: &str,
+    labels: Labels,
+) -> Result<Subnet, RuntimeError> {
+    let networks = runtime.networks(&[]).await?;
+    let taken: Vec<String> = networks
         .into_iter()
-        .filter_map(|n| n.subnet)
+        .filter_map(|network| network.subnet)
         .collect();
-    let [a, b] = FIRST_TWO;
-    let mut last = None;
-    // A kept cluster may be saved, and its forks need the same subnet: avoid the first ones, which other clusters take.
-    let first = if labels.contains_key(OWNER) {
-        0
-    } else {
-        Sha256::digest(name)[0] | 0x10
-    };
-    for c in 0..=u8::MAX {
-        let subnet = Subnet([a, b, first.wrapping_add(c)]);
+    let first_number = first_subnet_to_try(name, &labels);
+
+    let mut last_error = None;
+    for offset in 0..=u8::MAX {
+        let subnet = nth_subnet(first_number.wrapping_add(offset));
         if taken.contains(&subnet.to_string()) {
             continue;
         }
-        match create_at(runtime, name, subnet, labels.clone()).await {
+
+        match create_in_subnet(runtime, name, subnet, labels.clone()).await {
             // another run took it after the list was read, or it overlaps with a larger network
-            Err(e) if e.is(Fault::SubnetTaken) => last = Some(e),
-            done => return done.map(|()| subnet),
+            Err(error) if error.is(Fault::SubnetTaken) => last_error = Some(error),
+            result => return result,
         }
     }
-    Err(last.unwrap_or_else(|| RuntimeError {
-        op: "find a free subnet for network",
-        target: name.to_owned(),
-        said: format!("all of {a}.{b}.0.0/16 is taken by other networks: remove some (`joinder gc`, `docker network prune`)"),
-        fault: Fault::SubnetTaken,
-    }))
+    Err(last_error.unwrap_or_else(|| no_free_subnet_error(name)))
 }
 
-async fn create_at(
+/// A cluster without an owner may be saved, and its forks need the same subnet: it avoids the first ones, which other clusters take.
+fn first_subnet_to_try(name: &str, labels: &Labels) -> u8 {
+    if labels.contains_key(OWNER) {
+        0
+    } else {
+        Sha256::digest(name)[0] | 0x10
+    }
+}
+
+fn no_free_subnet_error(name: &str) -> RuntimeError {
+    RuntimeError {
+        op: "find a free subnet for network",
+        target: name.to_owned(),
+        said: format!(
+            "all of {RANGE} is taken by other networks: remove some (`joinder gc`, `docker network prune`)"
+        ),
+        fault: Fault::SubnetTaken,
+    }
+}
+
+async fn create_in_subnet(
     runtime: &dyn Runtime,
     name: &str,
     subnet: Subnet,
     labels: Labels,
-) -> Result<(), RuntimeError> {
+) -> Result<Subnet, RuntimeError> {
     let spec = NetworkSpec {
         name: name.to_owned(),
         subnet,
         labels,
     };
-    match runtime.create_network(&spec).await {
-        Err(mut e) if e.is(Fault::SubnetTaken) => {
-            let all = runtime.networks(&[]).await.unwrap_or_default();
-            let list: Vec<String> = all
-                .into_iter()
-                .filter_map(|n| Some(format!("{} {}", n.name, n.subnet?)))
-                .collect();
-            e.said = format!(
-                "{} (wanted {subnet}; in use: {}): choose another `subnet`, or leave it out",
-                e.said,
-                list.join(", ")
-            );
-            Err(e)
-        }
-        done => done,
+    let Err(mut error) = runtime.create_network(&spec).await else {
+        return Ok(subnet);
+    };
+
+    if error.is(Fault::SubnetTaken) {
+        let in_use = describe_subnets_in_use(runtime).await;
+        error.said = format!(
+            "{} (wanted {subnet}; in use: {in_use}): choose another `subnet`, or leave it out",
+            error.said
+        );
     }
+    Err(error)
+}
+
+async fn describe_subnets_in_use(runtime: &dyn Runtime) -> String {
+    let networks = runtime.networks(&[]).await.unwrap_or_default();
+    let entries: Vec<String> = networks
+        .into_iter()
+        .filter_map(|network| Some(format!("{} {}", network.name, network.subnet?)))
+        .collect();
+    entries.join(", ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn network(subnet: &str) -> Network {
+        Network {
+            name: "x".into(),
+            labels: Labels::new(),
+            subnet: Some(subnet.to_owned()),
+        }
+    }
+
     #[test]
     fn a_subnet_is_free_where_no_network_reaches_into_it() {
-        let free = |subnets: &[&str]| {
-            let network = |s: &&str| Network {
-                name: "x".into(),
-                labels: Labels::new(),
-                subnet: Some((*s).to_owned()),
-            };
-            free_subnets(&subnets.iter().map(network).collect::<Vec<_>>())
-        };
-        for (subnets, want) in [
+        for (subnets, expected) in [
             (&[][..], 256),
             (
                 &["172.17.0.0/16", "fd00::/64", "nonsense", "1.2.3.4/40"],
@@ -148,11 +177,13 @@ mod tests {
             (&["10.0.0.0/8"], 0),
             (&["0.0.0.0/0"], 0),
         ] {
-            assert_eq!(free(subnets), want, "{subnets:?}");
+            let networks: Vec<Network> = subnets.iter().copied().map(network).collect();
+            assert_eq!(free_subnets(&networks), expected, "{subnets:?}");
         }
+
         assert_eq!(
             span(RANGE).map(|(first, _)| first),
-            Some(u32::from(Subnet([10, 213, 0]).host(0)))
+            Some(u32::from(nth_subnet(0).host(0)))
         );
     }
 }

@@ -17,13 +17,8 @@ pub(super) struct NodeObject {
 impl NodeObject {
     /// The objects in an API server's list; `None` if it is no list.
     pub(super) fn parse_list(list: &Value) -> Option<Vec<Self>> {
-        Some(
-            list["items"]
-                .as_array()?
-                .iter()
-                .filter_map(Self::parse)
-                .collect(),
-        )
+        let items = list["items"].as_array()?;
+        Some(items.iter().filter_map(Self::parse).collect())
     }
 
     fn parse(object: &Value) -> Option<Self> {
@@ -43,18 +38,18 @@ impl NodeObject {
     }
 
     /// A container's object: by address, or by name while the kubelet has reported no address.
-    pub(super) fn of_container<'a>(
+    pub(super) fn find_for_container<'a>(
         objects: &'a [Self],
         container: &str,
         address: Ipv4Addr,
     ) -> Option<&'a Self> {
         // an object from an earlier join may still have this address
-        let at_address = objects
+        let by_address = objects
             .iter()
-            .filter(|object| object.addresses.contains(&address));
-        let best = at_address.max_by_key(|object| (object.is_ready, object.name == container));
+            .filter(|object| object.addresses.contains(&address))
+            .max_by_key(|object| (object.is_ready, object.name == container));
 
-        best.or_else(|| objects.iter().find(|object| object.name == container))
+        by_address.or_else(|| objects.iter().find(|object| object.name == container))
     }
 }
 
@@ -64,22 +59,33 @@ mod tests {
 
     use super::*;
 
+    fn object(name: &str, address: &str, ready: &str) -> Value {
+        json!({
+            "metadata": {"name": name},
+            "status": {
+                "addresses": [{"address": address}],
+                "conditions": [{"type": "Ready", "status": ready}],
+            },
+        })
+    }
+
     #[test]
     fn a_container_has_the_object_with_its_address_or_else_with_its_name() {
-        let object = |name: &str, address: &str, ready: &str| {
-            let status = json!({"addresses": [{"address": address}], "conditions": [{"type": "Ready", "status": ready}]});
-            json!({"metadata": {"name": name}, "status": status})
-        };
-        let list = json!({"items": [object("new", "10.0.0.2", "True"), object("old", "10.0.0.2", "Unknown"), object("cp-3", "", "False")]});
-        let objects = NodeObject::parse_list(&list).expect("a list");
-        let name = |container, host| {
-            NodeObject::of_container(&objects, container, Ipv4Addr::new(10, 0, 0, host))
-                .map(|o| o.name.as_str())
-        };
+        let items = [
+            object("new", "10.0.0.2", "True"),
+            object("old", "10.0.0.2", "Unknown"),
+            object("cp-3", "", "False"),
+        ];
+        let objects = NodeObject::parse_list(&json!({"items": items})).expect("a list");
 
-        assert_eq!(
-            [name("cp-2", 2), name("cp-3", 3), name("cp-4", 4)],
-            [Some("new"), Some("cp-3"), None]
-        );
+        for (container, host, expected) in [
+            ("cp-2", 2, Some("new")),
+            ("cp-3", 3, Some("cp-3")),
+            ("cp-4", 4, None),
+        ] {
+            let object =
+                NodeObject::find_for_container(&objects, container, Ipv4Addr::new(10, 0, 0, host));
+            assert_eq!(object.map(|object| object.name.as_str()), expected);
+        }
     }
 }

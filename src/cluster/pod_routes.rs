@@ -4,17 +4,26 @@ use std::net::Ipv4Addr;
 
 use futures_util::future::try_join_all;
 
-use super::node::{NodeError, PodNetwork};
+use super::node::{NodeError, PodNetwork, PodRoute};
 use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
 use super::running::Cluster;
-use crate::engine::api::Subnet;
 
-/// The pods' network of the node with this index, among nodes with these indexes and addresses.
-pub(super) fn pod_network(index: u8, nodes: &[(u8, Ipv4Addr)], ranges: &PodRanges) -> PodNetwork {
-    let others = nodes.iter().filter(|(other, _)| *other != index);
-    let routes = others
-        .filter_map(|(other, address)| Some((*ranges.get(other)?, *address)))
-        .collect();
+/// The index and the address of each node.
+pub(super) type NodeAddresses = Vec<(u8, Ipv4Addr)>;
+
+/// The pods' network of the node with this index.
+pub(super) fn pod_network(index: u8, nodes: &NodeAddresses, ranges: &PodRanges) -> PodNetwork {
+    let mut routes = Vec::new();
+    for &(other_index, address) in nodes {
+        if other_index != index
+            && let Some(&range) = ranges.get(&other_index)
+        {
+            routes.push(PodRoute {
+                range,
+                via: address,
+            });
+        }
+    }
 
     PodNetwork {
         range: ranges.get(&index).copied().unwrap_or_default(),
@@ -28,44 +37,27 @@ impl Cluster {
     /// # Errors
     /// If the subnet is unusable, or too small.
     pub fn pod_ranges_from(&self, subnet: &PodSubnet) -> Result<PodRanges, PodSubnetError> {
-        let mut indexes: Vec<u8> = self
-            .nodes
-            .iter()
-            .map(|node| node.index)
-            .chain(self.absent.iter().map(|node| node.index))
-            .collect();
+        let mut indexes: Vec<u8> = self.nodes.iter().map(|node| node.index).collect();
+        indexes.extend(self.absent.iter().map(|node| node.index));
         indexes.sort_unstable();
 
-        subnet.assign(
-            &indexes,
-            Some(Subnet::of(self.first().address)),
-            &PodRanges::new(),
-        )
+        subnet.assign(&indexes, Some(self.subnet()), &PodRanges::new())
     }
 
     /// Sets the range and the routes on every node.
-    ///
-    /// # Errors
-    /// The engine's or an agent's.
     pub async fn route_pods(&self, ranges: &PodRanges) -> Result<(), NodeError> {
-        let nodes: Vec<_> = self
+        let addresses: NodeAddresses = self
             .nodes
             .iter()
             .map(|node| (node.index, node.address))
             .collect();
-        let networks: Vec<_> = self
-            .nodes
-            .iter()
-            .map(|node| pod_network(node.index, &nodes, ranges))
-            .collect();
 
-        try_join_all(
-            self.nodes
-                .iter()
-                .zip(&networks)
-                .map(|(node, network)| node.set_pod_network(network)),
-        )
-        .await
-        .map(drop)
+        let mut updates = Vec::new();
+        for node in &self.nodes {
+            let network = pod_network(node.index, &addresses, ranges);
+            updates.push(async move { node.set_pod_network(&network).await });
+        }
+        try_join_all(updates).await?;
+        Ok(())
     }
 }

@@ -69,12 +69,7 @@ pub enum PodSubnetError {
     #[error(
         "networking.podSubnet: {pods} overlaps with {reserved}, which cannot be routed; use a private subnet such as 10.244.0.0/16"
     )]
-    Unroutable {
-        /// The pods' subnet.
-        pods: Ipv4Net,
-        /// The addresses that cannot be routed.
-        reserved: Ipv4Net,
-    },
+    Unroutable { pods: Ipv4Net, reserved: Ipv4Net },
     /// The size of a node's range is no number, or leaves no address for a pod.
     #[error(
         "node-cidr-mask-size: {0} is not a prefix length from 1 to {MAX_NODE_PREFIX}; the default is 24"
@@ -92,7 +87,6 @@ pub enum PodSubnetError {
         .subnet.pods, .subnet.node_prefix
     )]
     TooSmall {
-        /// The settings.
         subnet: PodSubnet,
         /// How many ranges it has.
         ranges: usize,
@@ -101,14 +95,12 @@ pub enum PodSubnetError {
     },
     /// There would be enough ranges, but they overlap with other addresses of the cluster.
     #[error(
-        "networking.podSubnet: {pods} overlaps with {owner} {other}, and too little of it is left for the nodes; change one of them"
+        "networking.podSubnet: {pods} overlaps with {purpose} {other}, and too little of it is left for the nodes; change one of them"
     )]
     Overlap {
-        /// The pods' subnet.
         pods: Ipv4Net,
         /// What the other subnet is for.
-        owner: &'static str,
-        /// The other subnet.
+        purpose: &'static str,
         other: Ipv4Net,
     },
 }
@@ -127,47 +119,52 @@ impl PodSubnet {
         network: Option<Subnet>,
         existing: &PodRanges,
     ) -> Result<PodRanges, PodSubnetError> {
-        self.check()?;
+        self.validate()?;
 
-        let all: Vec<Ipv4Net> = self
+        let ranges: Vec<Ipv4Net> = self
             .pods
             .subnets(self.node_prefix)
             .into_iter()
             .flatten()
             .collect();
-        if all.len() < indexes.len() {
+        if ranges.len() < indexes.len() {
             return Err(PodSubnetError::TooSmall {
                 subnet: *self,
-                ranges: all.len(),
+                ranges: ranges.len(),
                 nodes: indexes.len(),
             });
         }
 
         let mut assigned = existing.clone();
         assigned.retain(|index, _| indexes.contains(index));
-        for index in indexes {
-            if assigned.contains_key(index) {
+        for &index in indexes {
+            if assigned.contains_key(&index) {
                 continue;
             }
-            let mut candidates = all.iter().cycle().skip(usize::from(*index)).take(all.len());
-            let free = candidates.find(|range| {
-                self.overlap(**range, network).is_none()
-                    && !assigned.values().any(|used| used == *range)
-            });
-            assigned.insert(*index, *free.ok_or_else(|| self.overlap_error(network))?);
+
+            let mut candidates = ranges
+                .iter()
+                .copied()
+                .cycle()
+                .skip(usize::from(index))
+                .take(ranges.len());
+            let Some(range) = candidates.find(|range| self.is_free(*range, network, &assigned))
+            else {
+                return Err(self.overlap_error(network));
+            };
+            assigned.insert(index, range);
         }
         Ok(assigned)
     }
 
-    fn check(&self) -> Result<(), PodSubnetError> {
-        if let Some(reserved) = UNROUTABLE
-            .into_iter()
-            .find(|reserved| overlaps(*reserved, self.pods))
-        {
-            return Err(PodSubnetError::Unroutable {
-                pods: self.pods,
-                reserved,
-            });
+    fn validate(&self) -> Result<(), PodSubnetError> {
+        for reserved in UNROUTABLE {
+            if overlaps(reserved, self.pods) {
+                return Err(PodSubnetError::Unroutable {
+                    pods: self.pods,
+                    reserved,
+                });
+            }
         }
         if !(1..=MAX_NODE_PREFIX).contains(&self.node_prefix) {
             return Err(PodSubnetError::BadNodePrefix(self.node_prefix.to_string()));
@@ -178,30 +175,30 @@ impl PodSubnet {
         Ok(())
     }
 
-    /// The other subnet of the cluster that overlaps with this range, and what it is for.
-    fn overlap(&self, range: Ipv4Net, network: Option<Subnet>) -> Option<(&'static str, Ipv4Net)> {
-        let nodes = network.map(|network| {
-            (
-                "the nodes' network",
-                Ipv4Net::new_assert(network.host(0), 24),
-            )
-        });
-        [("serviceSubnet", self.services)]
-            .into_iter()
-            .chain(nodes)
-            .find(|(_, other)| overlaps(*other, range))
+    fn is_free(&self, range: Ipv4Net, network: Option<Subnet>, assigned: &PodRanges) -> bool {
+        !overlaps(self.services, range)
+            && overlapping_network(network, range).is_none()
+            && !assigned.values().any(|used| *used == range)
     }
 
+    /// Names the services' subnet, unless only the nodes' network overlaps with the pods' subnet.
     fn overlap_error(&self, network: Option<Subnet>) -> PodSubnetError {
-        let (owner, other) = self
-            .overlap(self.pods, network)
-            .unwrap_or(("serviceSubnet", self.services));
+        let (purpose, other) = match overlapping_network(network, self.pods) {
+            Some(nodes) if !overlaps(self.services, self.pods) => ("the nodes' network", nodes),
+            _ => ("serviceSubnet", self.services),
+        };
         PodSubnetError::Overlap {
             pods: self.pods,
-            owner,
+            purpose,
             other,
         }
     }
+}
+
+/// The nodes' network, if it is known and overlaps with this range.
+fn overlapping_network(network: Option<Subnet>, range: Ipv4Net) -> Option<Ipv4Net> {
+    let nodes = Ipv4Net::new_assert(network?.host(0), 24);
+    overlaps(nodes, range).then_some(nodes)
 }
 
 fn overlaps(a: Ipv4Net, b: Ipv4Net) -> bool {

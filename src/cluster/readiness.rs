@@ -1,159 +1,174 @@
 //! Decides when a node may serve: its API server answers `/readyz`, and its Node object is Ready.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
+use thiserror::Error;
 
+use super::load_balancer::Backends;
+use super::node::{Node, NodeError, path};
 use super::node_objects::NodeObject;
 use super::running::Cluster;
 use crate::agent::{AgentError, Call, CallResult};
-use crate::cluster::node::{Node, NodeError, path};
 use crate::sys::wait::{Attempt, Patience, wait};
 
-/// Timeout of one request to an API server.
-const ASK: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Why an API server does not count as ready.
+#[derive(Debug, Error)]
+enum ReadyzError {
+    #[error("{status} {}", .body.lines().last().unwrap_or_default())]
+    Status { status: u16, body: String },
+    #[error("{0:?}")]
+    UnexpectedReply(Box<CallResult>),
+    #[error(transparent)]
+    Agent(#[from] AgentError),
+}
 
 impl Cluster {
-    /// Waits until the node's own API server is ready, then adds the node to the load balancer's backends.
-    ///
-    /// # Errors
-    /// The wait's, or the engine's.
+    /// Waits until the node's API server is ready, then adds the node to the load balancer's backends.
+    // RENAME: add_backend_when_ready
     pub async fn admit(&self, node: &Node, patience: &Patience) -> Result<(), NodeError> {
-        wait(format!("API server of {}", node.name), patience, || async {
-            match readyz(node).await {
-                Ok(None) => Attempt::Done(()),
-                Ok(Some(saw)) => Attempt::NotYet(saw),
-                Err(e @ AgentError::Lost { .. }) => Attempt::Never(e.to_string()),
-                Err(e) => Attempt::NotYet(e.to_string()),
-            }
+        wait(format!("API server of {}", node.name), patience, || {
+            poll_readyz(node)
         })
         .await?;
-        if let Some(balancer) = &self.load_balancer {
-            balancer
-                .change(|backends| _ = backends.insert(node.name.clone(), node.address))
+
+        if let Some(load_balancer) = &self.load_balancer {
+            load_balancer
+                .update_backends(|backends| {
+                    backends.insert(node.name.clone(), node.address);
+                })
                 .await?;
         }
         Ok(())
     }
 
     /// Removes the node from the load balancer's backends.
-    ///
-    /// # Errors
-    /// The engine's.
+    // RENAME: remove_backend
     pub async fn dismiss(&self, node: &Node) -> Result<(), NodeError> {
-        if let Some(balancer) = &self.load_balancer {
-            balancer
-                .change(|backends| _ = backends.remove(&node.name))
+        if let Some(load_balancer) = &self.load_balancer {
+            load_balancer
+                .update_backends(|backends| {
+                    backends.remove(&node.name);
+                })
                 .await?;
         }
         Ok(())
     }
 
-    /// Is the node's own API server ready?
+    /// Checks that the node's API server is ready.
     ///
     /// # Errors
     /// What it answered instead.
+    // RENAME: check_api_server
     pub async fn api_server(&self, node: &Node) -> Result<(), String> {
-        match readyz(node).await {
-            Ok(None) => Ok(()),
-            Ok(Some(saw)) => Err(saw),
-            Err(e) => Err(e.to_string()),
-        }
+        check_readyz(node).await.map_err(|error| error.to_string())
     }
 
     /// Names of the nodes that are Ready and of those that are not, from the first API server that answers. A Node object that belongs to
     /// a container is listed with the name of the container.
-    ///
-    /// # Errors
-    /// Why there is no such list.
+    // RENAME: node_readiness
     pub async fn ready_nodes(&self) -> Result<(Vec<String>, Vec<String>), String> {
-        let objects = self.node_objects().await?;
-        let container_of = |object: &NodeObject| {
-            let owns = |node: &&Arc<Node>| {
-                NodeObject::of_container(&objects, &node.name, node.address)
-                    .is_some_and(|o| o.name == object.name)
-            };
-            self.nodes.iter().find(owns)
-        };
+        let objects = self.list_node_objects().await?;
 
-        let (mut ready, mut waiting) = (Vec::new(), Vec::new());
+        let mut ready = Vec::new();
+        let mut not_ready = Vec::new();
         for object in &objects {
-            let name = container_of(object)
-                .map_or(&object.name, |node| &node.name)
-                .clone();
+            let name = match self.find_node_of_object(object, &objects) {
+                Some(node) => node.name.clone(),
+                None => object.name.clone(),
+            };
             if object.is_ready {
-                ready.push(name)
+                ready.push(name);
             } else {
-                waiting.push(name)
+                not_ready.push(name);
             }
         }
-        Ok((ready, waiting))
+        Ok((ready, not_ready))
+    }
+
+    fn find_node_of_object(
+        &self,
+        object: &NodeObject,
+        objects: &[NodeObject],
+    ) -> Option<&Arc<Node>> {
+        self.nodes.iter().find(|node| {
+            NodeObject::find_for_container(objects, &node.name, node.address)
+                .is_some_and(|found| found.name == object.name)
+        })
     }
 
     /// The name of a node in Kubernetes, which is also in the names of its static pods. Without a Node object, the container's name.
-    ///
-    /// # Errors
-    /// Why there is no list of Node objects.
     pub async fn node_object_name(&self, node: &Node) -> Result<String, String> {
-        let objects = self.node_objects().await?;
-        Ok(NodeObject::of_container(&objects, &node.name, node.address)
-            .map_or(&node.name, |object| &object.name)
-            .clone())
+        let objects = self.list_node_objects().await?;
+
+        match NodeObject::find_for_container(&objects, &node.name, node.address) {
+            Some(object) => Ok(object.name.clone()),
+            None => Ok(node.name.clone()),
+        }
     }
 
-    async fn node_objects(&self) -> Result<Vec<NodeObject>, String> {
-        let list: Value = serde_json::from_str(&self.ask_api("/api/v1/nodes").await?)
-            .map_err(|e| e.to_string())?;
-        Ok(NodeObject::parse_list(&list).ok_or("no list of nodes")?)
+    async fn list_node_objects(&self) -> Result<Vec<NodeObject>, String> {
+        let list = self.get_json("/api/v1/nodes").await?;
+        NodeObject::parse_list(&list).ok_or_else(|| "no list of nodes".to_owned())
+    }
+
+    /// [`Cluster::ask_api`], parsed.
+    pub(super) async fn get_json(&self, path: &str) -> Result<Value, String> {
+        let body = self.ask_api(path).await?;
+        serde_json::from_str(&body).map_err(|error| error.to_string())
     }
 
     /// The first answer of an API server with status 200.
     ///
     /// # Errors
     /// What each API server answered instead.
+    // RENAME: get_from_api
     pub async fn ask_api(&self, path: &str) -> Result<String, String> {
-        let mut said = Vec::new();
+        let mut errors = Vec::new();
         for node in self.control_planes() {
-            match node.agent().ask(get(node, path), ASK).await {
+            let error = match get_from_node(node, path).await {
                 Ok(CallResult::Answer { status: 200, body }) => return Ok(body),
-                Ok(CallResult::Answer { status, .. }) => {
-                    said.push(format!(
-                        "the API server of {} answered {path} with {status}",
-                        node.name
-                    ));
-                }
-                Ok(other) => said.push(format!("{other:?}")),
-                Err(e) => said.push(e.to_string()),
-            }
+                Ok(CallResult::Answer { status, .. }) => format!(
+                    "the API server of {} answered {path} with {status}",
+                    node.name
+                ),
+                Ok(other) => format!("{other:?}"),
+                Err(error) => error.to_string(),
+            };
+            errors.push(error);
         }
-        Err(said.join("; "))
+        Err(errors.join("; "))
     }
 
     /// The first control plane whose API server is ready.
     ///
     /// # Errors
     /// What each API server answered instead.
+    // RENAME: first_ready_control_plane
     pub async fn serving(&self) -> Result<&Arc<Node>, String> {
-        let mut said = Vec::new();
+        let mut errors = Vec::new();
         for node in self.control_planes() {
             match self.api_server(node).await {
                 Ok(()) => return Ok(node),
-                Err(why) => said.push(why),
+                Err(error) => errors.push(error),
             }
         }
-        Err(said.join("; "))
+        Err(errors.join("; "))
     }
 
     /// The control planes that have an API server, ready or not.
-    ///
-    /// # Errors
-    /// The engine's.
+    // RENAME: nodes_with_api_server
     pub async fn with_api_server(&self) -> Result<Vec<Arc<Node>>, NodeError> {
         let mut nodes = Vec::new();
         for node in self.control_planes() {
-            if node.read_if_there(path::API_MANIFEST).await?.is_some() {
+            if node
+                .read_if_there(path::API_SERVER_MANIFEST)
+                .await?
+                .is_some()
+            {
                 nodes.push(node.clone());
             }
         }
@@ -162,37 +177,47 @@ impl Cluster {
 
     /// Sets the load balancer's backends to the control planes that have an API server, ready or not; returns their names.
     /// `None` if there is no load balancer.
-    ///
-    /// # Errors
-    /// The engine's.
+    // RENAME: sync_backends
     pub async fn balance(&self) -> Result<Option<Vec<String>>, NodeError> {
-        let Some(balancer) = &self.load_balancer else {
+        let Some(load_balancer) = &self.load_balancer else {
             return Ok(None);
         };
-        let backends: BTreeMap<_, _> = self
-            .with_api_server()
-            .await?
+
+        let nodes = self.with_api_server().await?;
+        let backends: Backends = nodes
             .iter()
             .map(|node| (node.name.clone(), node.address))
             .collect();
-        balancer.change(|all| all.clone_from(&backends)).await?;
+        load_balancer
+            .update_backends(|current| current.clone_from(&backends))
+            .await?;
         Ok(Some(backends.into_keys().collect()))
     }
 }
 
-/// `None` if the node's own API server is ready, otherwise its answer.
-async fn readyz(node: &Node) -> Result<Option<String>, AgentError> {
-    let said = node.agent().ask(get(node, "/readyz"), ASK).await?;
-    let CallResult::Answer { status, body } = said else {
-        return Ok(Some(format!("{said:?}")));
-    };
-    Ok((status != 200).then(|| format!("{status} {}", body.lines().last().unwrap_or_default())))
+async fn poll_readyz(node: &Node) -> Attempt<()> {
+    match check_readyz(node).await {
+        Ok(()) => Attempt::Done(()),
+        Err(error @ ReadyzError::Agent(AgentError::Lost { .. })) => {
+            Attempt::Never(error.to_string())
+        }
+        Err(error) => Attempt::NotYet(error.to_string()),
+    }
 }
 
-/// Sends a request to the node's own API server.
-fn get(node: &Node, path: &str) -> Call {
-    Call::Get {
+async fn check_readyz(node: &Node) -> Result<(), ReadyzError> {
+    match get_from_node(node, "/readyz").await? {
+        CallResult::Answer { status: 200, .. } => Ok(()),
+        CallResult::Answer { status, body } => Err(ReadyzError::Status { status, body }),
+        other => Err(ReadyzError::UnexpectedReply(Box::new(other))),
+    }
+}
+
+/// Sends a GET request to the API server on this node.
+async fn get_from_node(node: &Node, path: &str) -> Result<CallResult, AgentError> {
+    let call = Call::Get {
         server: format!("https://{}:{}", node.address, path::API_PORT),
         path: path.to_owned(),
-    }
+    };
+    node.agent().ask(call, REQUEST_TIMEOUT).await
 }

@@ -5,166 +5,76 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use thiserror::Error;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::kubeconfig::KeptFile;
-use super::unfreeze::{ROOT, unfreeze};
+use super::kubeconfig::KubeconfigFile;
+use super::unfreeze::{CGROUP_ROOT, unfreeze};
+use crate::engine::label::Labels;
 use crate::engine::{Container, Network, Runtime, RuntimeError, Volume};
 use crate::sys::clock::human;
 use crate::sys::wait::{extended, timeout};
 
-/// Pause between two rounds.
-const PAUSE: Duration = Duration::from_millis(300);
+const ROUND_INTERVAL: Duration = Duration::from_millis(300);
 /// Everything must stay gone for this long while the engine has calls without an answer: these may still create objects.
-const SETTLE: Duration = Duration::from_secs(10);
-/// Timeout of one call, so that a call that hangs is tried again within the removal's own timeout.
-const TRY: Duration = Duration::from_secs(30);
-/// How often to try to remove a node.
-const TRIES: u32 = 3;
+const OPEN_CALLS_SETTLE_TIME: Duration = Duration::from_secs(10);
+/// Short enough that a call that hangs is tried again within the removal's own timeout.
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// After a hard stop: time to list what is left.
-const LAST_LOOK: Duration = Duration::from_secs(2);
+const FINAL_LIST_TIMEOUT: Duration = Duration::from_secs(2);
+const NODE_REMOVAL_ATTEMPTS: u32 = 3;
 
-/// The result of a removal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Gone {
+pub struct RemovalReport {
     /// What was removed, by kind and name.
     pub removed: Vec<String>,
     /// What could not be removed, with the reason.
     pub left: Vec<String>,
 }
 
+/// Why objects are left, by their kinds and names.
+type Leftovers = BTreeMap<String, String>;
+
 /// Removes containers (with their volumes), volumes and networks that have all these labels. Tries until two rounds in a row find
-/// nothing, or until `limit` passes. When `hard` fires, it only lists what is left.
+/// nothing, or until `limit` passes. When `hard_stop` fires, it only lists what is left.
+// RENAME: remove_by_labels
 pub async fn remove(
     runtime: &dyn Runtime,
     labels: &[String],
     limit: Duration,
-    hard: &CancellationToken,
-) -> Gone {
-    let end = Instant::now() + extended(limit);
-    let mut removed = Vec::new();
-    let mut kept = BTreeSet::new();
-    let mut clean_since = None;
-    let mut left = loop {
-        let mut left = BTreeMap::new();
-        let found = tokio::select! {
-            biased;
-            () = hard.cancelled() => break last_look(runtime, labels).await,
-            found = sweep(runtime, labels, &mut removed, &mut left, &mut kept) => found,
-        };
-        let now = Instant::now();
-        let clean = found == 0 && left.is_empty();
-        clean_since = if clean {
-            clean_since.or(Some(now))
-        } else {
-            None
-        };
-        let settle = if runtime.has_open_calls() {
-            SETTLE
-        } else {
-            PAUSE
-        };
-        if clean_since.is_some_and(|since| now - since >= settle) || now >= end {
-            break left;
-        }
-        tokio::select! {
-            () = hard.cancelled() => {}
-            () = sleep(PAUSE) => {}
-        }
+    hard_stop: &CancellationToken,
+) -> RemovalReport {
+    let mut removal = Removal {
+        runtime,
+        labels,
+        removed: BTreeSet::new(),
+        kubeconfigs: BTreeSet::new(),
     };
-    // the labels of remaining objects name the file, so a later removal will find it
-    if left.is_empty() {
-        for file in kept {
-            match file.remove() {
-                Ok(true) => removed.push(file.name()),
-                Ok(false) => {}
-                Err(e) => drop(left.insert(file.name(), e.to_string())),
-            }
-        }
+
+    let mut leftovers = removal.remove_until_gone(limit, hard_stop).await;
+    // the labels of remaining objects name the kubeconfig, so a later removal will find it
+    if leftovers.is_empty() {
+        leftovers = removal.remove_kubeconfigs();
     }
-    removed.sort();
-    removed.dedup();
-    Gone {
-        removed,
-        left: left
+
+    RemovalReport {
+        removed: removal.removed.into_iter().collect(),
+        left: leftovers
             .into_iter()
-            .map(|(what, why)| format!("{what}: {why}"))
+            .map(|(object, reason)| format!("{object}: {reason}"))
             .collect(),
     }
-}
-
-/// One round; returns how many objects were found.
-async fn sweep(
-    runtime: &dyn Runtime,
-    labels: &[String],
-    removed: &mut Vec<String>,
-    left: &mut BTreeMap<String, String>,
-    kept: &mut BTreeSet<KeptFile>,
-) -> usize {
-    let mut outcomes = Vec::new();
-    // containers first: what they use cannot be removed before them
-    let list = listed("containers", runtime.containers(labels), &mut outcomes).await;
-    kept.extend(list.iter().filter_map(|c| KeptFile::of(&c.labels)));
-    for c in &list {
-        unfreeze(Path::new(ROOT), &c.id);
-    }
-    outcomes.extend(
-        join_all(
-            list.iter()
-                .map(async |c| (container(c), tried(runtime.remove(&c.name)).await)),
-        )
-        .await,
-    );
-    let list = listed("volumes", runtime.volumes(labels), &mut outcomes).await;
-    outcomes.extend(
-        join_all(
-            list.iter()
-                .map(async |v| (volume(v), tried(runtime.remove_volume(&v.name)).await)),
-        )
-        .await,
-    );
-    let list = listed("networks", runtime.networks(labels), &mut outcomes).await;
-    kept.extend(list.iter().filter_map(|n| KeptFile::of(&n.labels)));
-    outcomes.extend(
-        join_all(
-            list.iter()
-                .map(async |n| (network(n), tried(runtime.remove_network(&n.name)).await)),
-        )
-        .await,
-    );
-    let found = outcomes.len();
-    for (what, outcome) in outcomes {
-        match outcome {
-            Ok(()) => removed.push(what),
-            Err(why) => drop(left.insert(what, why)),
-        }
-    }
-    found
-}
-
-type Outcomes = Vec<(String, Result<(), String>)>;
-
-/// The objects that the engine lists. If it does not, that is an outcome.
-async fn listed<T>(
-    what: &str,
-    list: impl Future<Output = Result<Vec<T>, RuntimeError>>,
-    outcomes: &mut Outcomes,
-) -> Vec<T> {
-    tried(list).await.unwrap_or_else(|why| {
-        outcomes.push((format!("list of {what}"), Err(why)));
-        Vec::new()
-    })
 }
 
 /// Removes one running node. A frozen process in it does not end, and after ten seconds the engine gives up.
 ///
 /// # Errors
-/// The engine's last one.
+/// That of the last attempt.
 pub async fn remove_node(runtime: &dyn Runtime, name: &str) -> Result<(), RuntimeError> {
-    for _ in 1..TRIES {
+    for _ in 1..NODE_REMOVAL_ATTEMPTS {
         if let Ok(container) = runtime.container(name).await {
-            unfreeze(Path::new(ROOT), &container.id);
+            unfreeze(Path::new(CGROUP_ROOT), &container.id);
         }
         if runtime.remove(name).await.is_ok() {
             return Ok(());
@@ -173,53 +83,236 @@ pub async fn remove_node(runtime: &dyn Runtime, name: &str) -> Result<(), Runtim
     runtime.remove(name).await
 }
 
-async fn tried<T>(call: impl Future<Output = Result<T, RuntimeError>>) -> Result<T, String> {
-    match timeout(TRY, call).await {
-        Ok(answer) => answer.map_err(|e| e.said),
-        Err(_) => Err(format!("no answer from the engine in {}", human(TRY))),
-    }
+struct Removal<'a> {
+    runtime: &'a dyn Runtime,
+    labels: &'a [String],
+    removed: BTreeSet<String>,
+    /// The files that the objects' labels have named.
+    kubeconfigs: BTreeSet<KubeconfigFile>,
 }
 
-/// Lists what exists, when there is no time to remove it.
-async fn last_look(runtime: &dyn Runtime, labels: &[String]) -> BTreeMap<String, String> {
-    let look = async {
+/// The result of one call: to remove an object, or to list objects.
+struct Outcome {
+    subject: String,
+    result: Result<(), CallError>,
+}
+
+#[derive(Debug, Error)]
+enum CallError {
+    #[error("{}", .0.said)]
+    Failed(#[from] RuntimeError),
+    #[error("no answer from the engine in {}", human(CALL_TIMEOUT))]
+    TimedOut,
+}
+
+impl Removal<'_> {
+    async fn remove_until_gone(
+        &mut self,
+        limit: Duration,
+        hard_stop: &CancellationToken,
+    ) -> Leftovers {
+        let deadline = Instant::now() + extended(limit);
+        let mut empty_since = None;
+
+        loop {
+            let outcomes = tokio::select! {
+                biased;
+                () = hard_stop.cancelled() => return self.list_leftovers().await,
+                outcomes = self.run_round() => outcomes,
+            };
+
+            let now = Instant::now();
+            empty_since = if outcomes.is_empty() {
+                empty_since.or(Some(now))
+            } else {
+                None
+            };
+            let leftovers = self.record_outcomes(outcomes);
+
+            let settle_time = self.settle_time();
+            let is_gone = empty_since.is_some_and(|since| now - since >= settle_time);
+            if is_gone || now >= deadline {
+                return leftovers;
+            }
+
+            tokio::select! {
+                () = hard_stop.cancelled() => {}
+                () = sleep(ROUND_INTERVAL) => {}
+            }
+        }
+    }
+
+    /// For how long the rounds must find nothing.
+    fn settle_time(&self) -> Duration {
+        if self.runtime.has_open_calls() {
+            OPEN_CALLS_SETTLE_TIME
+        } else {
+            ROUND_INTERVAL
+        }
+    }
+
+    /// Tries once to remove each object. The result is empty if the engine lists no object.
+    async fn run_round(&mut self) -> Vec<Outcome> {
+        // containers first: what they use cannot be removed before them
+        let mut outcomes = self.remove_containers().await;
+        outcomes.extend(self.remove_volumes().await);
+        outcomes.extend(self.remove_networks().await);
+        outcomes
+    }
+
+    async fn remove_containers(&mut self) -> Vec<Outcome> {
+        let containers = match call_engine(self.runtime.containers(self.labels)).await {
+            Ok(containers) => containers,
+            Err(error) => return vec![Outcome::failed_list("containers", error)],
+        };
+
+        let mut removals = Vec::new();
+        for container in &containers {
+            self.remember_kubeconfig(&container.labels);
+            unfreeze(Path::new(CGROUP_ROOT), &container.id);
+            removals.push(Outcome::of_call(
+                describe_container(container),
+                self.runtime.remove(&container.name),
+            ));
+        }
+        join_all(removals).await
+    }
+
+    async fn remove_volumes(&self) -> Vec<Outcome> {
+        let volumes = match call_engine(self.runtime.volumes(self.labels)).await {
+            Ok(volumes) => volumes,
+            Err(error) => return vec![Outcome::failed_list("volumes", error)],
+        };
+
+        let mut removals = Vec::new();
+        for volume in &volumes {
+            removals.push(Outcome::of_call(
+                describe_volume(volume),
+                self.runtime.remove_volume(&volume.name),
+            ));
+        }
+        join_all(removals).await
+    }
+
+    async fn remove_networks(&mut self) -> Vec<Outcome> {
+        let networks = match call_engine(self.runtime.networks(self.labels)).await {
+            Ok(networks) => networks,
+            Err(error) => return vec![Outcome::failed_list("networks", error)],
+        };
+
+        let mut removals = Vec::new();
+        for network in &networks {
+            self.remember_kubeconfig(&network.labels);
+            removals.push(Outcome::of_call(
+                describe_network(network),
+                self.runtime.remove_network(&network.name),
+            ));
+        }
+        join_all(removals).await
+    }
+
+    fn remember_kubeconfig(&mut self, labels: &Labels) {
+        if let Some(file) = KubeconfigFile::from_labels(labels) {
+            self.kubeconfigs.insert(file);
+        }
+    }
+
+    /// Remembers what was removed, and returns what was not.
+    fn record_outcomes(&mut self, outcomes: Vec<Outcome>) -> Leftovers {
+        let mut leftovers = Leftovers::new();
+        for Outcome { subject, result } in outcomes {
+            if let Err(error) = result {
+                leftovers.insert(subject, error.to_string());
+            } else {
+                self.removed.insert(subject);
+            }
+        }
+        leftovers
+    }
+
+    fn remove_kubeconfigs(&mut self) -> Leftovers {
+        let mut leftovers = Leftovers::new();
+        for file in &self.kubeconfigs {
+            match file.remove() {
+                Ok(true) => {
+                    self.removed.insert(file.describe());
+                }
+                Ok(false) => {}
+                Err(error) => {
+                    leftovers.insert(file.describe(), error.to_string());
+                }
+            }
+        }
+        leftovers
+    }
+
+    /// Lists what exists, when there is no time to remove it.
+    async fn list_leftovers(&self) -> Leftovers {
+        let reason = match timeout(FINAL_LIST_TIMEOUT, self.list_objects()).await {
+            Ok(Ok(objects)) => {
+                return objects
+                    .into_iter()
+                    .map(|object| (object, "removal was stopped".to_owned()))
+                    .collect();
+            }
+            Ok(Err(error)) => format!("removal was stopped, and {error}"),
+            Err(_) => "removal was stopped, and the engine does not list the objects".to_owned(),
+        };
+
+        let subject = format!("all objects with the label {}", self.labels.join(" "));
+        Leftovers::from([(subject, reason)])
+    }
+
+    async fn list_objects(&self) -> Result<Vec<String>, RuntimeError> {
         let (containers, volumes, networks) = tokio::try_join!(
-            runtime.containers(labels),
-            runtime.volumes(labels),
-            runtime.networks(labels)
+            self.runtime.containers(self.labels),
+            self.runtime.volumes(self.labels),
+            self.runtime.networks(self.labels)
         )?;
-        let names = containers
-            .iter()
-            .map(container)
-            .chain(volumes.iter().map(volume))
-            .chain(networks.iter().map(network));
-        Ok::<_, RuntimeError>(
-            names
-                .map(|what| (what, "removal was stopped".to_owned()))
-                .collect(),
-        )
-    };
-    let unseen = |why: String| {
-        BTreeMap::from([(
-            format!("all objects with the label {}", labels.join(" ")),
-            why,
-        )])
-    };
-    match timeout(LAST_LOOK, look).await {
-        Ok(Ok(left)) => left,
-        Ok(Err(e)) => unseen(format!("removal was stopped, and {e}")),
-        Err(_) => unseen("removal was stopped, and the engine does not list the objects".into()),
+
+        let mut objects: Vec<String> = containers.iter().map(describe_container).collect();
+        objects.extend(volumes.iter().map(describe_volume));
+        objects.extend(networks.iter().map(describe_network));
+        Ok(objects)
     }
 }
 
-fn container(c: &Container) -> String {
-    format!("container {}", c.name)
+impl Outcome {
+    async fn of_call(
+        subject: String,
+        call: impl Future<Output = Result<(), RuntimeError>>,
+    ) -> Self {
+        Self {
+            subject,
+            result: call_engine(call).await,
+        }
+    }
+
+    fn failed_list(kind: &str, error: CallError) -> Self {
+        Self {
+            subject: format!("list of {kind}"),
+            result: Err(error),
+        }
+    }
 }
 
-fn volume(v: &Volume) -> String {
-    format!("volume {}", v.name)
+async fn call_engine<T>(
+    call: impl Future<Output = Result<T, RuntimeError>>,
+) -> Result<T, CallError> {
+    match timeout(CALL_TIMEOUT, call).await {
+        Ok(result) => Ok(result?),
+        Err(_) => Err(CallError::TimedOut),
+    }
 }
 
-fn network(n: &Network) -> String {
-    format!("network {}", n.name)
+fn describe_container(container: &Container) -> String {
+    format!("container {}", container.name)
+}
+
+fn describe_volume(volume: &Volume) -> String {
+    format!("volume {}", volume.name)
+}
+
+fn describe_network(network: &Network) -> String {
+    format!("network {}", network.name)
 }

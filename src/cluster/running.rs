@@ -1,25 +1,25 @@
 //! A running cluster, and why one could not be created.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::sync::{Arc, Mutex};
+use std::{fmt, io};
 
 use thiserror::Error;
 
 use super::load_balancer::LoadBalancer;
+use super::node::{Node, NodeError, Role};
 use super::pod_subnet::{PodRanges, PodSubnetError};
 use super::topology::Settings;
 use crate::agent::pki::PkiError;
-use crate::cluster::node::{Node, NodeError, Role};
 use crate::engine::RuntimeError;
+use crate::engine::api::Subnet;
 use crate::sys::{lock, random};
 
 /// A running cluster.
 #[derive(Clone)]
 pub struct Cluster {
-    /// Its name.
     pub name: String,
-    /// Its nodes in the order of their indexes; the first one is a control plane.
+    /// In the order of their indexes; the first one is a control plane.
     pub nodes: Vec<Arc<Node>>,
     /// `IP:PORT` that leads to an API server: the load balancer's, or the first control plane's.
     pub endpoint: String,
@@ -29,17 +29,16 @@ pub struct Cluster {
     pub kubernetes: String,
     /// Tag of etcd's image; `None`: kubeadm's default.
     pub etcd_tag: Option<String>,
-    /// The kubeadm versions of nodes that differ from it.
+    /// The kubeadm versions of the nodes that do not have the cluster's, by name.
     pub skew: BTreeMap<String, String>,
-    /// Settings for kubeadm.
+    // RENAME: kubeadm_settings
     pub kubeadm: Settings,
-    /// Its secrets.
     pub secrets: Secrets,
     /// How each node's etcd was last started, if the cluster is etcd alone.
-    pub starts: Arc<Mutex<BTreeMap<String, Start>>>,
+    pub(super) etcd_starts: Arc<Mutex<BTreeMap<String, EtcdStart>>>,
     /// Its nodes that were not running when joinder connected to it.
     pub absent: Vec<Absent>,
-    /// The range of each node's pods; empty if joinder has only connected to the cluster.
+    /// Empty if joinder has only connected to the cluster.
     pub(super) pod_ranges: PodRanges,
     pub(super) load_balancer: Option<Arc<LoadBalancer>>,
     /// URL of an external etcd.
@@ -56,7 +55,7 @@ pub struct Secrets {
 }
 
 impl Secrets {
-    pub(super) fn random() -> std::io::Result<Self> {
+    pub(super) fn random() -> io::Result<Self> {
         Ok(Self {
             token: format!("{}.{}", random::word(6)?, random::word(16)?),
             certificate_key: random::hex(32)?,
@@ -64,27 +63,25 @@ impl Secrets {
     }
 }
 
-/// The member list that a node's etcd starts with.
+/// How a node's etcd starts, if the cluster is etcd alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Start {
+pub struct EtcdStart {
     /// `NAME=URL`, one for each member.
-    pub cluster: Vec<String>,
+    pub initial_cluster: Vec<String>,
     /// Is it one of the members that the cluster begins with?
-    pub founds: bool,
+    pub is_founder: bool,
     /// How often the node was made a member before. Each time it gets a new data folder, so that old data cannot interfere.
-    pub before: u32,
+    pub earlier_memberships: u32,
 }
 
 /// A node that does not run.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: AbsentNode
 pub struct Absent {
-    /// Its name.
     pub name: String,
-    /// Its role.
     pub role: Role,
-    /// Its index in the cluster.
     pub index: u8,
-    /// The state of its container, in the engine's words.
+    /// The state of its container, as the engine names it.
     pub state: String,
 }
 
@@ -99,28 +96,40 @@ impl Cluster {
     ///
     /// # Panics
     /// Never: a cluster has at least one node.
+    // RENAME: first_node
     pub fn first(&self) -> &Arc<Node> {
         &self.nodes[0]
     }
 
+    /// The subnet of the nodes' network.
+    pub(super) fn subnet(&self) -> Subnet {
+        Subnet::of(self.first().address)
+    }
+
     /// The version of kubeadm on a node.
+    // RENAME: kubeadm_version_on
     pub fn kubeadm_on(&self, node: &str) -> &str {
         self.skew.get(node).unwrap_or(&self.kubernetes)
     }
 
     /// Is it etcd alone, without Kubernetes?
+    // RENAME: is_etcd_only
     pub fn is_etcd_alone(&self) -> bool {
         self.first().role == Role::Etcd
     }
 
     /// The nodes that can have an etcd member, in the order of their indexes.
+    // RENAME: member_nodes
     pub fn with_member(&self) -> impl Iterator<Item = &Arc<Node>> {
         self.nodes.iter().filter(|node| node.role.has_member())
     }
 
     /// The nodes whose containers run, and the nodes with a member whose containers do not.
+    // RENAME: running_and_absent_nodes
     pub async fn running(&self) -> (Vec<Arc<Node>>, Vec<Absent>) {
-        let (mut running, mut absent) = (Vec::new(), self.absent.clone());
+        let mut running = Vec::new();
+        let mut absent = self.absent.clone();
+
         for node in &self.nodes {
             match node.trouble().await {
                 Ok(Some(state)) if node.role.has_member() => {
@@ -145,22 +154,27 @@ impl Cluster {
     }
 
     /// Sets the member list for the next start of the node's etcd, which also gets a new data folder.
-    pub fn begin_member(&self, node: &str, cluster: Vec<String>, founds: bool) {
-        let mut starts = lock(&self.starts);
-        let before = starts.get(node).map_or(0, |start| start.before + 1);
+    // RENAME: begin_membership
+    pub fn begin_member(&self, node: &str, initial_cluster: Vec<String>, is_founder: bool) {
+        let mut starts = lock(&self.etcd_starts);
+        let earlier_memberships = starts
+            .get(node)
+            .map_or(0, |previous| previous.earlier_memberships + 1);
+
         starts.insert(
             node.to_owned(),
-            Start {
-                cluster,
-                founds,
-                before,
+            EtcdStart {
+                initial_cluster,
+                is_founder,
+                earlier_memberships,
             },
         );
     }
 
-    /// The member list that the node's etcd starts with; `None` if the node was never a member.
-    pub fn start_of(&self, node: &str) -> Option<Start> {
-        lock(&self.starts).get(node).cloned()
+    /// How the node's etcd starts; `None` if the node was never a member.
+    // RENAME: etcd_start
+    pub fn start_of(&self, node: &str) -> Option<EtcdStart> {
+        lock(&self.etcd_starts).get(node).cloned()
     }
 }
 
@@ -172,25 +186,27 @@ pub(crate) fn etcd_tag(version: &str) -> String {
 /// Why a cluster could not be created. What was already made still exists: [`super::remove`] removes it by its run label.
 #[derive(Debug, Error)]
 pub enum CreateError {
-    /// A cluster, container or network has a name that this one needs.
-    #[error("{0}")]
-    Taken(String),
-    /// The engine reported an error.
+    #[error(
+        "cluster {name:?} already exists, {creator}: choose another --name, or `joinder delete cluster --name {name}`"
+    )]
+    ClusterExists { name: String, creator: String },
+    #[error("a network {name:?} already exists, {creator}: choose another --name")]
+    NetworkExists { name: String, creator: String },
+    #[error(
+        "container {name} already exists, made from {image} and not by joinder: choose another --name, or remove it"
+    )]
+    ContainerExists { name: String, image: String },
     #[error(transparent)]
     Engine(#[from] RuntimeError),
-    /// A node did not start.
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// The pods' subnet has no range for each node.
     #[error(transparent)]
     PodSubnet(#[from] PodSubnetError),
-    /// Certificates could not be made.
     #[error(transparent)]
     Pki(#[from] PkiError),
     /// Ids and secrets could not be made.
     #[error("cannot read random bytes: {0}")]
-    Random(#[from] std::io::Error),
-    /// It was stopped.
+    Random(#[from] io::Error),
     #[error("creating the cluster was stopped")]
     Stopped,
 }

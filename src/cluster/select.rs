@@ -7,124 +7,173 @@ use futures_util::future::join_all;
 use thiserror::Error;
 
 use super::etcd_queries::status;
+use super::node::Node;
 use super::running::Cluster;
 use super::selector_match::means;
-use crate::cluster::node::Node;
 use crate::event::MemberStatus;
 use crate::workflow::{Pick, Selector};
 
 /// Why a selector cannot be used.
 #[derive(Debug, Error)]
-#[error("{0}")]
-pub struct SelectError(String);
+pub enum SelectError {
+    #[error("{selector:?} selects none of the nodes that are there")]
+    NoNode { selector: String },
+    #[error("{selector:?} selects {}, but only one node is allowed here", .nodes.join(", "))]
+    SeveralNodes {
+        selector: String,
+        nodes: Vec<String>,
+    },
+    #[error("{selector:?} needs an answer from etcd: {}", describe_replies(.replies))]
+    NoEtcdAnswer {
+        selector: String,
+        replies: Vec<String>,
+    },
+}
 
 impl SelectError {
-    /// The selector depends on etcd, and no member answered; `said`: what they said instead.
-    pub fn unseen(selector: &str, said: &[String]) -> Self {
-        let said = if said.is_empty() {
-            "there is no control plane".to_owned()
-        } else {
-            said.join("; ")
-        };
-        Self(format!("{selector:?} needs an answer from etcd: {said}"))
+    /// The selector depends on etcd, and no member answered; `replies`: what came instead.
+    // RENAME: no_etcd_answer
+    pub fn unseen(selector: &str, replies: &[String]) -> Self {
+        Self::NoEtcdAnswer {
+            selector: selector.to_owned(),
+            replies: replies.to_vec(),
+        }
     }
+}
+
+fn describe_replies(replies: &[String]) -> String {
+    if replies.is_empty() {
+        "there is no control plane".to_owned()
+    } else {
+        replies.join("; ")
+    }
+}
+
+/// What the member of each node is, as the term that selects it: leader, follower or learner.
+type RaftRoles = BTreeMap<String, Pick>;
+
+struct NodeStatus {
+    node: String,
+    status: MemberStatus,
 }
 
 /// The nodes that a selector selects, each once, in the order of their indexes. If it depends on etcd, the members are asked now.
 ///
 /// # Errors
-/// If it selects no node and that is not `allowed`, or no member knows the leader.
+/// If it selects no node and `allow_empty` is false, or no member knows the leader.
+// RENAME: select_nodes
 pub async fn select(
     cluster: &Cluster,
     selector: &Selector,
-    allowed: bool,
+    allow_empty: bool,
 ) -> Result<Vec<Arc<Node>>, SelectError> {
-    let parts = if selector.0.iter().any(Pick::depends_on_etcd) {
-        parts(cluster, selector).await?
+    let terms = &selector.0;
+    let raft_roles = if terms.iter().any(Pick::depends_on_etcd) {
+        fetch_raft_roles(cluster, selector).await?
     } else {
-        Parts::default()
+        RaftRoles::new()
     };
-    let first = cluster.first().index;
-    let meant = |node: &&Arc<Node>| {
-        let by_name = |pick| means(pick, &node.name, node.role, node.index == first);
-        selector
-            .0
+
+    let mut selected = Vec::new();
+    for node in &cluster.nodes {
+        let is_first = node.index == cluster.first().index;
+        if terms
             .iter()
-            .any(|pick| by_name(pick).unwrap_or_else(|| parts.get(&node.name) == Some(pick)))
-    };
-    let nodes: Vec<Arc<Node>> = cluster.nodes.iter().filter(meant).cloned().collect();
-    if nodes.is_empty() && !allowed {
-        return Err(SelectError(format!(
-            "{:?} selects none of the nodes that are there",
-            selector.to_string()
-        )));
-    }
-    Ok(nodes)
-}
-
-/// What the member of each node is: leader, follower or learner.
-type Parts = BTreeMap<String, Pick>;
-
-/// Asks every member for its state.
-async fn parts(cluster: &Cluster, selector: &Selector) -> Result<Parts, SelectError> {
-    let asked = join_all(
-        cluster
-            .with_member()
-            .map(async |node| (node.name.clone(), status(node).await)),
-    )
-    .await;
-    let (mut seen, mut said) = (Vec::new(), Vec::new());
-    for (name, status) in asked {
-        match status {
-            Ok(status) => seen.push((name, status)),
-            Err(why) => said.push(format!("{name}: {why}")),
+            .any(|term| selects_node(term, node, is_first, &raft_roles))
+        {
+            selected.push(node.clone());
         }
     }
-    let parts = sort(&seen);
-    // without a leader there are no followers, and a learner may have been promoted
-    if !parts.values().any(|part| *part == Pick::Leader) {
-        said.extend(
-            seen.iter()
-                .map(|(name, status)| format!("{name}: no leader in term {}", status.term)),
-        );
-        return Err(SelectError::unseen(&selector.to_string(), &said));
+
+    if selected.is_empty() && !allow_empty {
+        return Err(SelectError::NoNode {
+            selector: selector.to_string(),
+        });
     }
-    Ok(parts)
+    Ok(selected)
 }
 
 /// The only node that a selector selects.
 ///
 /// # Errors
 /// As [`select`], and if it selects several.
+// RENAME: select_one_node
 pub async fn only(cluster: &Cluster, selector: &Selector) -> Result<Arc<Node>, SelectError> {
     let mut nodes = select(cluster, selector, false).await?;
     if nodes.len() > 1 {
-        let names: Vec<&str> = nodes.iter().map(|node| node.name.as_str()).collect();
-        return Err(SelectError(format!(
-            "{:?} selects {}, but only one node is allowed here",
-            selector.to_string(),
-            names.join(", ")
-        )));
+        return Err(SelectError::SeveralNodes {
+            selector: selector.to_string(),
+            nodes: nodes.iter().map(|node| node.name.clone()).collect(),
+        });
     }
     Ok(nodes.remove(0))
 }
 
-/// The leader is the member that claims to lead; if several do, the one with the highest term.
-fn sort(seen: &[(String, MemberStatus)]) -> Parts {
-    let leads = |status: &MemberStatus| status.leader == status.id && !status.learner;
-    let leader = seen
+fn selects_node(term: &Pick, node: &Node, is_first: bool, raft_roles: &RaftRoles) -> bool {
+    match means(term, &node.name, node.role, is_first) {
+        Some(is_selected) => is_selected,
+        None => raft_roles.get(&node.name) == Some(term),
+    }
+}
+
+/// Asks every member for its status.
+async fn fetch_raft_roles(
+    cluster: &Cluster,
+    selector: &Selector,
+) -> Result<RaftRoles, SelectError> {
+    let nodes: Vec<&Arc<Node>> = cluster.with_member().collect();
+    let results = join_all(nodes.iter().map(|node| status(node))).await;
+
+    let mut statuses = Vec::new();
+    let mut problems = Vec::new();
+    for (node, result) in nodes.iter().zip(results) {
+        match result {
+            Ok(status) => statuses.push(NodeStatus {
+                node: node.name.clone(),
+                status,
+            }),
+            Err(error) => problems.push(format!("{}: {error}", node.name)),
+        }
+    }
+
+    // without a leader there are no followers, and a learner may have been promoted
+    if find_leader(&statuses).is_none() {
+        for NodeStatus { node, status } in &statuses {
+            problems.push(format!("{node}: no leader in term {}", status.term));
+        }
+        return Err(SelectError::unseen(&selector.to_string(), &problems));
+    }
+    Ok(assign_raft_roles(&statuses))
+}
+
+fn assign_raft_roles(statuses: &[NodeStatus]) -> RaftRoles {
+    let leader = find_leader(statuses);
+
+    let mut roles = RaftRoles::new();
+    for NodeStatus { node, status } in statuses {
+        let role = if status.learner {
+            Pick::Learner
+        } else if leader == Some(node.as_str()) {
+            Pick::Leader
+        } else {
+            Pick::Followers
+        };
+        roles.insert(node.clone(), role);
+    }
+    roles
+}
+
+/// The node whose member claims to lead; if several do, the one with the highest term.
+fn find_leader(statuses: &[NodeStatus]) -> Option<&str> {
+    let leader = statuses
         .iter()
-        .filter(|(_, status)| leads(status))
-        .max_by_key(|(_, status)| status.term)
-        .map(|(name, _)| name);
-    let part = |name: &String, status: &MemberStatus| match leader {
-        _ if status.learner => Pick::Learner,
-        Some(leader) if leader == name => Pick::Leader,
-        _ => Pick::Followers,
-    };
-    seen.iter()
-        .map(|(name, status)| (name.clone(), part(name, status)))
-        .collect()
+        .filter(|member| claims_to_lead(&member.status))
+        .max_by_key(|member| member.status.term)?;
+    Some(&leader.node)
+}
+
+fn claims_to_lead(status: &MemberStatus) -> bool {
+    status.leader == status.id && !status.learner
 }
 
 #[cfg(test)]
@@ -132,24 +181,32 @@ mod tests {
     use super::*;
     use crate::event::MemberId;
 
-    #[test]
-    fn members_are_told_apart_and_an_old_leader_does_not_lead() {
-        let status = |id, leader, term, learner| MemberStatus {
+    fn voter(node: &str, id: u64, leader: u64, term: u64) -> NodeStatus {
+        let status = MemberStatus {
             id: MemberId(id),
             leader: MemberId(leader),
             term,
-            learner,
-            ..Default::default()
+            ..MemberStatus::default()
         };
-        let seen = [
-            ("a".to_owned(), status(1, 1, 2, false)),
-            ("b".to_owned(), status(2, 2, 3, false)),
-            ("c".to_owned(), status(3, 2, 3, false)),
-            ("d".to_owned(), status(4, 2, 3, true)),
-        ];
-        let parts = sort(&seen);
+        NodeStatus {
+            node: node.to_owned(),
+            status,
+        }
+    }
+
+    #[test]
+    fn each_member_gets_its_role_and_an_old_leader_does_not_lead() {
+        let mut learner = voter("d", 4, 2, 3);
+        learner.status.learner = true;
+
+        let roles = assign_raft_roles(&[
+            voter("a", 1, 1, 2),
+            voter("b", 2, 2, 3),
+            voter("c", 3, 2, 3),
+            learner,
+        ]);
         assert_eq!(
-            parts.into_values().collect::<Vec<_>>(),
+            roles.into_values().collect::<Vec<_>>(),
             [
                 Pick::Followers,
                 Pick::Leader,
@@ -157,9 +214,8 @@ mod tests {
                 Pick::Learner
             ]
         );
-        assert_eq!(
-            sort(&[("a".to_owned(), status(1, 0, 4, false))])["a"],
-            Pick::Followers
-        );
+
+        let without_leader = assign_raft_roles(&[voter("a", 1, 0, 4)]);
+        assert_eq!(without_leader["a"], Pick::Followers);
     }
 }

@@ -1,23 +1,28 @@
-//! Which nodes one word of a selector selects.
+//! Which nodes one term of a selector selects.
 
-use crate::cluster::node::Role;
+use super::node::Role;
 use crate::workflow::Pick;
 
-/// Does a word select the node of this name and role? `first`: it is the first control plane. `None`: only etcd knows.
-pub fn means(pick: &Pick, name: &str, role: Role, first: bool) -> Option<bool> {
-    let nth = |of: Role, n: u8| role == of && name.ends_with(&format!("-{}-{n}", of.as_str()));
-    Some(match pick {
+/// Does a term select the node of this name and role? `is_first`: it is the first control plane. `None`: only etcd knows.
+// RENAME: term_selects
+pub fn means(term: &Pick, name: &str, role: Role, is_first: bool) -> Option<bool> {
+    let is_selected = match term {
         Pick::All => true,
-        Pick::First => first,
+        Pick::First => is_first,
         Pick::ControlPlanes => role == Role::ControlPlane,
-        Pick::Secondaries => role.has_member() && !first,
+        Pick::Secondaries => role.has_member() && !is_first,
         Pick::Workers => role == Role::Worker,
-        Pick::ControlPlane(n) => nth(Role::ControlPlane, *n),
-        Pick::Worker(n) => nth(Role::Worker, *n),
-        Pick::Etcd(n) => nth(Role::Etcd, *n),
-        Pick::Name(wanted) => name == wanted,
+        Pick::ControlPlane(number) => role == Role::ControlPlane && has_number(name, role, *number),
+        Pick::Worker(number) => role == Role::Worker && has_number(name, role, *number),
+        Pick::Etcd(number) => role == Role::Etcd && has_number(name, role, *number),
+        Pick::Name(selected_name) => name == selected_name,
         Pick::Leader | Pick::Followers | Pick::Learner => return None,
-    })
+    };
+    Some(is_selected)
+}
+
+fn has_number(name: &str, role: Role, number: u8) -> bool {
+    name.ends_with(&format!("-{}-{number}", role.as_str()))
 }
 
 #[cfg(test)]
@@ -26,41 +31,46 @@ mod tests {
 
     #[test]
     fn numbers_count_within_a_role_and_only_whole_ones_match() {
-        let (control_plane, worker) = (Role::ControlPlane, Role::Worker);
-        for (pick, name, role, first, meant) in [
+        for (term, name, role, is_first, expected) in [
             (
                 Pick::ControlPlane(1),
                 "a-control-plane-1",
-                control_plane,
+                Role::ControlPlane,
                 true,
                 Some(true),
             ),
             (
                 Pick::ControlPlane(1),
                 "a-control-plane-11",
-                control_plane,
+                Role::ControlPlane,
                 false,
                 Some(false),
             ),
             (
                 Pick::Worker(1),
                 "a-control-plane-1",
-                control_plane,
+                Role::ControlPlane,
                 true,
                 Some(false),
             ),
-            (Pick::Worker(2), "a-worker-2", worker, false, Some(true)),
+            (
+                Pick::Worker(2),
+                "a-worker-2",
+                Role::Worker,
+                false,
+                Some(true),
+            ),
             (
                 Pick::Secondaries,
                 "a-control-plane-1",
-                control_plane,
+                Role::ControlPlane,
                 true,
                 Some(false),
             ),
             (
                 Pick::Secondaries,
                 "a-control-plane-2",
-                control_plane,
+                Role::ControlPlane,
                 false,
                 Some(true),
             ),
@@ -73,9 +83,19 @@ mod tests {
                 Some(false),
             ),
             (Pick::Secondaries, "a-etcd-2", Role::Etcd, false, Some(true)),
-            (Pick::Leader, "a-control-plane-1", control_plane, true, None),
+            (
+                Pick::Leader,
+                "a-control-plane-1",
+                Role::ControlPlane,
+                true,
+                None,
+            ),
         ] {
-            assert_eq!(means(&pick, name, role, first), meant, "{pick} {name}");
+            assert_eq!(
+                means(&term, name, role, is_first),
+                expected,
+                "{term} {name}"
+            );
         }
     }
 }

@@ -1,55 +1,94 @@
 //! kubeadm and kubelet of another version for one node, from the node image of that version. Static pods keep the cluster's version,
 //! which is the one in kubeadm's configuration.
 
+use std::collections::BTreeMap;
+use std::path::Path;
+
 use tempfile::TempDir;
 
+use super::images::Images;
+use super::node::{NodeError, NodeFile, NodePlan, copy_from_container, path};
 use super::running::CreateError;
-use crate::cluster::node::{NodeError, NodePlan, copy_from_container, path};
+use super::topology::NodePlace;
 use crate::engine::label::{self, Labels};
 use crate::engine::{ContainerSpec, Runtime};
 use crate::sys::random;
 
-/// Copies the programs from an image into a node's plan. The files exist as long as the returned value.
-pub(super) async fn take(
-    image: &str,
-    version: &str,
-    labels: &Labels,
-    plan: &mut NodePlan,
-    runtime: &dyn Runtime,
-) -> Result<TempDir, CreateError> {
-    let node = plan.name.clone();
-    let dir = tempfile::tempdir().map_err(|source| NodeError::Files { node, source })?;
-    // never started; if it is not removed here, its label lets the normal removal find it
-    let name = format!("joinder-programs-{}", random::word(8)?);
-    let labels = label::with_role(labels.clone(), "programs");
-    runtime
-        .create(&ContainerSpec {
-            name: name.clone(),
-            image: image.to_owned(),
-            labels,
+/// The versions of those nodes that do not have the cluster's, by name.
+pub(super) fn versions_by_node(nodes: &[NodePlace]) -> BTreeMap<String, String> {
+    nodes
+        .iter()
+        .filter_map(|node| Some((node.name.clone(), node.version.clone()?)))
+        .collect()
+}
+
+/// The node image of another version than the cluster's.
+pub(super) struct SkewedImage {
+    name: String,
+    version: String,
+}
+
+impl SkewedImage {
+    /// `None` if the node has the cluster's version.
+    pub(super) fn for_node(node: &NodePlace, images: &Images) -> Option<Self> {
+        let version = node.version.clone()?;
+        let name = images.others.get(&version)?.clone();
+        Some(Self { name, version })
+    }
+
+    /// Adds its kubeadm and kubelet to a node's plan. The files exist as long as the returned folder.
+    pub(super) async fn add_programs(
+        &self,
+        plan: &mut NodePlan,
+        labels: &Labels,
+        runtime: &dyn Runtime,
+    ) -> Result<TempDir, CreateError> {
+        let dir = tempfile::tempdir().map_err(|source| NodeError::files(&plan.name, source))?;
+        self.extract_programs(dir.path(), labels, runtime).await?;
+
+        // custom binaries take precedence
+        plan.overrides
+            .kubeadm
+            .get_or_insert_with(|| dir.path().join("kubeadm"));
+        plan.overrides
+            .kubelet
+            .get_or_insert_with(|| dir.path().join("kubelet"));
+        plan.files.push(NodeFile::new(
+            path::VERSION,
+            0o644,
+            format!("{}\n", self.version),
+        ));
+        Ok(dir)
+    }
+
+    async fn extract_programs(
+        &self,
+        dir: &Path,
+        labels: &Labels,
+        runtime: &dyn Runtime,
+    ) -> Result<(), CreateError> {
+        // never started; if it is not removed here, its label lets the normal removal find it
+        let container = ContainerSpec {
+            name: format!("joinder-programs-{}", random::word(8)?),
+            image: self.name.clone(),
+            labels: label::with_role(labels.clone(), "programs"),
             ..ContainerSpec::default()
-        })
-        .await?;
-    let taken = async {
-        for from in [path::KUBEADM, path::KUBELET] {
-            copy_from_container(runtime, &name, from, dir.path()).await?;
-        }
-        Ok::<_, NodeError>(())
-    };
-    let taken = taken.await;
-    runtime.remove(&name).await?;
-    taken?;
-    // custom binaries take precedence
-    plan.overrides
-        .kubeadm
-        .get_or_insert_with(|| dir.path().join("kubeadm"));
-    plan.overrides
-        .kubelet
-        .get_or_insert_with(|| dir.path().join("kubelet"));
-    plan.files.push((
-        path::VERSION.to_owned(),
-        0o644,
-        format!("{version}\n").into_bytes(),
-    ));
-    Ok(dir)
+        };
+
+        runtime.create(&container).await?;
+        let copied = copy_programs(runtime, &container.name, dir).await;
+        runtime.remove(&container.name).await?;
+        Ok(copied?)
+    }
+}
+
+async fn copy_programs(
+    runtime: &dyn Runtime,
+    container: &str,
+    dir: &Path,
+) -> Result<(), NodeError> {
+    for program in [path::KUBEADM, path::KUBELET] {
+        copy_from_container(runtime, container, program, dir).await?;
+    }
+    Ok(())
 }

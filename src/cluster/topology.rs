@@ -4,92 +4,67 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use thiserror::Error;
-
+use super::etcd_flags::{self, Flag};
+use super::node::Role;
 use super::pod_subnet::{PodRanges, PodSubnet, PodSubnetError};
 use super::selector_match::means;
-use crate::cluster::node::Role;
+use super::topology_error::{NameFlaw, NodeVersionProblem, TopologyError, TopologyProblem};
 use crate::engine::api::Subnet;
-use crate::event::UsedImage;
 use crate::sys::wait::patience;
-use crate::workflow::{ClusterSpec, Discovery, NodeVersion, Path};
+use crate::workflow::{ClusterSpec, Discovery, NodeVersion, Selector};
 
-/// The default name of a cluster.
+// RENAME: DEFAULT_CLUSTER_NAME
 pub const DEFAULT_NAME: &str = "joinder";
-/// The longest host name (`sysconf(HOST_NAME_MAX)` is 64, a DNS label 63).
-const LONGEST_NAME: usize = 63;
-/// Last byte of the first node's address, minus one. Lower addresses belong to the gateway and the load balancer.
-const FIRST_HOST: u8 = 10;
-/// Last byte of an external etcd's address.
-const EXTERNAL_ETCD_HOST: u8 = 3;
-/// How many learners etcd accepts at a time (`membership.DefaultMaxLearners`).
-const MAX_LEARNERS: usize = 1;
+/// `sysconf(HOST_NAME_MAX)` is 64, a DNS label 63.
+const MAX_HOST_NAME_LENGTH: usize = 63;
+
 /// Last byte of the load balancer's address.
 const LOAD_BALANCER_HOST: u8 = 2;
+/// Last byte of an external etcd's address.
+const EXTERNAL_ETCD_HOST: u8 = 3;
+/// The last byte of a node's address is this plus its index. Lower addresses belong to the gateway and the load balancer.
+const NODE_HOST_OFFSET: u8 = 10;
 
-/// Images that were chosen for a cluster.
+/// The plan of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Images {
-    /// The node image's name.
-    pub node: String,
-    /// Whether it or the image of an upgrade is the user's own build, and not the image of a release.
-    pub is_own: bool,
-    /// What the record says of it.
-    pub used: Option<UsedImage>,
-    /// What the record says of the image that the last upgrade goes to.
-    pub last_upgrade: Option<UsedImage>,
-    /// Its Kubernetes version, `v1.36.3`; `None`: read it from a node, since the image has no label.
-    pub kubernetes: Option<String>,
-    /// Its etcd version, `3.6.16`; `None`: kubeadm's default.
-    pub etcd: Option<String>,
-    /// Node images for nodes with their own version, by version.
-    pub others: BTreeMap<String, String>,
-    /// Images for etcd versions that members are started with later, if the cluster is etcd alone.
-    pub more_etcd: BTreeMap<String, String>,
-    /// Node images that later steps upgrade to, by the versions of Kubernetes and etcd that the steps name.
-    pub upgrades: BTreeMap<(String, Option<String>), Self>,
-    /// The node image with Cluster API's managers.
-    pub management: Option<Box<Self>>,
+pub struct Topology {
+    pub name: String,
+    /// In the order of their indexes, control planes first.
+    pub nodes: Vec<NodePlace>,
+    // RENAME: has_load_balancer
+    pub load_balancer: bool,
+    /// Default: the next free one.
+    pub subnet: Option<Subnet>,
+    pub pod_subnet: PodSubnet,
+    /// How joining nodes find the cluster.
+    pub discovery: Discovery,
+    /// Set if the cluster is etcd alone, without Kubernetes.
+    // RENAME: etcd_only
+    pub etcd: Option<EtcdAlone>,
+    // RENAME: kinder
+    pub extras: Extras,
+    // RENAME: kubeadm_settings
+    pub kubeadm: Settings,
+    /// For the user.
+    pub warnings: Vec<String>,
 }
 
 /// Options that only kinder's commands have.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+// RENAME: KinderOptions
 pub struct Extras {
     /// Add kind's and kinder's labels, so that their commands find the containers.
+    // RENAME: add_kind_labels
     pub compat: bool,
-    /// The image of the external etcd, if there is one.
+    // RENAME: external_etcd_image
     pub external_etcd: Option<String>,
     /// Folders of the engine's machine that are mounted into the nodes.
     pub binds: Vec<String>,
 }
 
-/// The plan of a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Topology {
-    /// The cluster's name.
-    pub name: String,
-    /// Nodes in the order of their indexes, control planes first.
-    pub nodes: Vec<NodePlace>,
-    /// Is there a load balancer?
-    pub load_balancer: bool,
-    /// A custom subnet.
-    pub subnet: Option<Subnet>,
-    /// Where the pods' addresses come from.
-    pub pod_subnet: PodSubnet,
-    /// How joining nodes find the cluster.
-    pub discovery: Discovery,
-    /// etcd alone, without Kubernetes.
-    pub etcd: Option<EtcdAlone>,
-    /// Options that only kinder's commands have.
-    pub extras: Extras,
-    /// Settings for kubeadm.
-    pub kubeadm: Settings,
-    /// Warnings for the user.
-    pub warnings: Vec<String>,
-}
-
 /// Settings for kubeadm, in addition to names and addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+// RENAME: KubeadmSettings
 pub struct Settings {
     /// Timeout of each call to etcd; default: kubeadm's two minutes.
     pub etcd_api_call: Option<Duration>,
@@ -97,138 +72,58 @@ pub struct Settings {
     pub tls_bootstrap: Option<Duration>,
     /// Timeout for discovery; default: kubeadm's five minutes.
     pub discovery: Option<Duration>,
-    /// Flags of the etcd members, with their values.
-    pub etcd_args: Vec<(String, String)>,
+    pub etcd_args: Vec<Flag>,
+}
+
+impl Settings {
+    fn from_spec(spec: &ClusterSpec) -> Self {
+        let timeouts = &spec.timeouts;
+        Self {
+            etcd_api_call: timeouts.etcd_api_call.map(|timeout| timeout.0),
+            tls_bootstrap: timeouts.tls_bootstrap.map(|timeout| timeout.0),
+            discovery: timeouts.discovery.map(|timeout| timeout.0),
+            etcd_args: etcd_flags::from_spec(spec, patience()),
+        }
+    }
 }
 
 /// How members run if the cluster is etcd alone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+// RENAME: EtcdOnlyOptions
 pub struct EtcdAlone {
     /// How many members the cluster begins with: the first nodes.
     pub members: u8,
-    /// Flags with their values.
-    pub args: Vec<(String, String)>,
-    /// Environment.
+    pub args: Vec<Flag>,
     pub env: BTreeMap<String, String>,
 }
 
 impl EtcdAlone {
-    fn of(spec: &ClusterSpec) -> Option<Self> {
-        let args = args(spec, patience());
+    /// `None` for a cluster with Kubernetes.
+    fn from_spec(spec: &ClusterSpec) -> Option<Self> {
+        let members = spec.etcd.members?;
         let env = spec
             .etcd
             .env
             .0
             .iter()
-            .map(|(name, value)| (name.clone(), value.0.clone()))
-            .collect();
-        spec.etcd.members.map(|members| Self { members, args, env })
+            .map(|(name, value)| (name.clone(), value.0.clone()));
+
+        Some(Self {
+            members,
+            args: etcd_flags::from_spec(spec, patience()),
+            env: env.collect(),
+        })
     }
 }
 
-/// Sets the versions of nodes that have their own.
-fn versions(nodes: &mut [NodePlace], wanted: &NodeVersion) -> Result<(), String> {
-    let text = wanted.kubernetes.trim_start_matches('v');
-    if semver::Version::parse(text).is_err() {
-        return Err(format!(
-            "{:?} is not a complete Kubernetes version; write it as in v1.35.4",
-            wanted.kubernetes
-        ));
-    }
-    let first = nodes.iter().map(|node| node.index).min();
-    let mut meant = 0;
-    for node in nodes {
-        let is_first = Some(node.index) == first;
-        let is_meant = |pick| means(pick, &node.name, node.role, is_first);
-        if let Some(pick) = wanted.nodes.0.iter().find(|pick| is_meant(pick).is_none()) {
-            return Err(format!(
-                "{pick} is known only when etcd runs; name the nodes instead"
-            ));
-        }
-        if !wanted
-            .nodes
-            .0
-            .iter()
-            .any(|pick| is_meant(pick) == Some(true))
-        {
-            continue;
-        }
-        meant += 1;
-        match &node.version {
-            _ if node.role == Role::Etcd => {
-                return Err(format!(
-                    "{} is etcd alone: there is no Kubernetes on it",
-                    node.name
-                ));
-            }
-            _ if is_first => {
-                return Err(format!(
-                    "{} always has the cluster's version; set that with `kubernetes`",
-                    node.name
-                ));
-            }
-            Some(other) => {
-                return Err(format!(
-                    "{} has two versions, v{text} and {other}",
-                    node.name
-                ));
-            }
-            None => node.version = Some(format!("v{text}")),
-        }
-    }
-    if meant == 0 {
-        Err(format!("{} selects no node of this cluster", wanted.nodes))
-    } else {
-        Ok(())
-    }
-}
-
-/// How many learners members with these flags and environment accept at a time. Default: etcd's, from 3.4, which has no such flag,
-/// to 3.7.
-fn max_learners(args: &[(String, String)], env: &BTreeMap<String, String>) -> usize {
-    // 3.5's flag, which 3.6 reads as well
-    let names = ["max-learners", "experimental-max-learners"];
-    let flag = args
-        .iter()
-        .rev()
-        .find(|(name, _)| names.contains(&name.as_str()))
-        .map(|(_, value)| value);
-    let env = || {
-        names
-            .iter()
-            .find_map(|name| env.get(&format!("ETCD_{}", name.to_uppercase().replace('-', "_"))))
-    };
-    flag.or_else(env)
-        .and_then(|value| value.parse().ok())
-        .unwrap_or(MAX_LEARNERS)
-}
-
-/// etcd's flags. On a slow machine, late heartbeats must not cause elections.
-fn args(spec: &ClusterSpec, patience: u32) -> Vec<(String, String)> {
-    // flags are often copied with their dashes
-    let mut args: Vec<_> = spec
-        .etcd
-        .args
-        .0
-        .iter()
-        .map(|(name, value)| (name.trim_start_matches('-').to_owned(), value.0.clone()))
-        .collect();
-    for (name, usual_ms) in [("heartbeat-interval", 100), ("election-timeout", 1000)] {
-        if patience > 1 && !args.iter().any(|(given, _)| given == name) {
-            args.push((name.to_owned(), (usual_ms * patience).to_string()));
-        }
-    }
-    args
-}
-
-/// A node's place in the cluster.
+/// A node that a cluster is to have.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: PlannedNode
 pub struct NodePlace {
     /// Container and node name, kinder's: `NAME-control-plane-1`.
     pub name: String,
-    /// Its role.
     pub role: Role,
-    /// From 1.
+    /// Position in the cluster, from 1.
     pub index: u8,
     /// kubeadm's and the kubelet's version if it differs from the cluster's, `v1.35.4`.
     pub version: Option<String>,
@@ -246,178 +141,102 @@ impl NodePlace {
 
     /// Its number among the nodes of its role, from 1.
     pub(crate) fn number(&self) -> u8 {
-        self.name
-            .rsplit('-')
-            .next()
-            .and_then(|number| number.parse().ok())
-            .unwrap_or(0)
+        let suffix = self.name.rsplit('-').next().unwrap_or_default();
+        suffix.parse().unwrap_or(0)
     }
 
-    /// Its address in a subnet.
     pub fn address(&self, subnet: Subnet) -> Ipv4Addr {
-        subnet.host(FIRST_HOST + self.index)
+        subnet.host(NODE_HOST_OFFSET + self.index)
     }
-}
 
-/// Why a cluster cannot be created as requested.
-#[derive(Debug, Error, PartialEq, Eq)]
-#[error("{why}")]
-pub struct TopologyError {
-    /// The wrong value in a workflow.
-    pub(crate) at: Path,
-    why: String,
-}
-
-impl TopologyError {
-    /// `key`: the wrong setting of the cluster.
-    fn new(key: &'static str, why: impl Into<String>) -> Self {
-        Self {
-            at: Path::default().key("cluster").key(key),
-            why: why.into(),
+    fn set_version(&mut self, version: &str, is_first: bool) -> Result<(), NodeVersionProblem> {
+        let node = self.name.clone();
+        if self.role == Role::Etcd {
+            return Err(NodeVersionProblem::EtcdNode { node });
         }
+        if is_first {
+            return Err(NodeVersionProblem::FirstNode { node });
+        }
+        if let Some(earlier) = &self.version {
+            return Err(NodeVersionProblem::TwoVersions {
+                node,
+                version: version.to_owned(),
+                earlier: earlier.clone(),
+            });
+        }
+
+        self.version = Some(version.to_owned());
+        Ok(())
     }
 
-    fn no_control_plane() -> Self {
-        Self::new(
-            "controlPlanes",
-            "controlPlanes: 0 control planes make no cluster: ask for at least 1",
-        )
-    }
-
-    fn too_many(key: &'static str, asked: u16) -> Self {
-        Self::new(
-            key,
-            format!(
-                "{asked} nodes do not fit into one cluster: at most {}",
-                Topology::MOST_NODES
-            ),
-        )
+    fn is_selected_by(
+        &self,
+        selector: &Selector,
+        is_first: bool,
+    ) -> Result<bool, NodeVersionProblem> {
+        let mut is_selected = false;
+        for term in &selector.0 {
+            match means(term, &self.name, self.role, is_first) {
+                Some(selects) => is_selected |= selects,
+                None => return Err(NodeVersionProblem::DependsOnEtcd(term.clone())),
+            }
+        }
+        Ok(is_selected)
     }
 }
 
 impl Topology {
     /// A /24, minus the addresses below the first node's and the broadcast address.
+    // RENAME: MAX_NODES
     pub const MOST_NODES: u16 = 240;
 
-    /// How many learners etcd accepts at a time.
-    pub fn max_learners(&self) -> usize {
-        match &self.etcd {
-            Some(alone) => max_learners(&alone.args, &alone.env),
-            None => max_learners(&self.kubeadm.etcd_args, &BTreeMap::new()),
-        }
+    /// The highest index that has an address.
+    pub(super) fn max_index() -> u8 {
+        u8::try_from(Self::MOST_NODES).unwrap_or(u8::MAX)
     }
 
-    /// Decides names and addresses, or returns all errors.
-    ///
-    /// # Errors
-    /// All errors.
+    /// Decides names and addresses, or returns all errors. `name` takes precedence over the one in `spec`.
+    // RENAME: from_spec
     pub fn of(spec: &ClusterSpec, name: Option<&str>) -> Result<Self, Vec<TopologyError>> {
-        let name = name
-            .or(spec.name.as_deref())
-            .unwrap_or(DEFAULT_NAME)
-            .to_owned();
-        let etcd = EtcdAlone::of(spec);
-        let control_planes = if etcd.is_some() {
-            0
-        } else {
-            spec.control_planes.unwrap_or(1)
-        };
-        let members = etcd
-            .as_ref()
-            .map_or(0, |etcd| spec.etcd.nodes.unwrap_or(etcd.members));
-        let mut errors = Vec::new();
-        match &etcd {
-            None if control_planes == 0 => errors.push(TopologyError::no_control_plane()),
-            Some(EtcdAlone { members: 0, .. }) => errors.push(TopologyError::new(
-                "etcd",
-                "etcd.members: etcd needs at least 1 member",
-            )),
-            Some(EtcdAlone {
-                members: wanted, ..
-            }) if members < *wanted => {
-                let why = format!(
-                    "etcd.nodes: {wanted} members need {wanted} nodes, but there are only {members}"
-                );
-                errors.push(TopologyError::new("etcd", why));
-            }
-            _ => {}
-        }
-        let asked = u16::from(control_planes) + u16::from(spec.workers) + u16::from(members);
-        if asked > Self::MOST_NODES {
-            errors.push(TopologyError::too_many(
-                if etcd.is_some() {
-                    "etcd"
-                } else {
-                    "controlPlanes"
-                },
-                asked,
-            ));
-        }
-        errors.extend(bad_name(&name));
-        let subnet = spec.subnet.as_ref().and_then(|text| {
-            let subnet = parse_subnet(text);
-            if subnet.is_none() {
-                let why = format!("subnet: {text:?} is not a private /24 such as 10.213.7.0/24");
-                errors.push(TopologyError::new("subnet", why));
-            }
-            subnet
-        });
-        let roles = [
-            (Role::ControlPlane, control_planes),
-            (Role::Worker, spec.workers),
-            (Role::Etcd, members),
-        ];
-        let numbered = roles
-            .into_iter()
-            .flat_map(|(role, count)| (1..=count).map(move |number| (role, number)));
-        let places = (1..=u8::MAX)
-            .zip(numbered)
-            .map(|(index, (role, number))| NodePlace::new(&name, role, number, index));
-        let mut nodes: Vec<NodePlace> = places.collect();
-        for (at, wanted) in spec.versions.iter().enumerate() {
-            if let Err(why) = versions(&mut nodes, wanted) {
-                let error = TopologyError::new("versions", format!("versions: {why}"));
-                errors.push(TopologyError {
-                    at: error.at.index(at),
-                    ..error
-                });
+        let name = name.or(spec.name.as_deref()).unwrap_or(DEFAULT_NAME);
+        let etcd = EtcdAlone::from_spec(spec);
+        let counts = NodeCounts::from_spec(spec);
+        let mut nodes = counts.plan_nodes(name);
+
+        let mut problems = Vec::new();
+        problems.extend(counts.check_minimum(etcd.as_ref()).err());
+        problems.extend(counts.check_maximum(etcd.is_some()).err());
+        problems.extend(check_name(name).err());
+
+        let mut subnet = None;
+        if let Some(text) = &spec.subnet {
+            match parse_subnet(text) {
+                Some(parsed) => subnet = Some(parsed),
+                None => problems.push(TopologyProblem::InvalidSubnet(text.clone())),
             }
         }
-        errors.extend(long_name(&name, &nodes));
-        if !errors.is_empty() {
-            return Err(errors);
+
+        for (index, entry) in spec.versions.iter().enumerate() {
+            if let Err(problem) = set_node_versions(&mut nodes, entry) {
+                problems.push(TopologyProblem::NodeVersion { index, problem });
+            }
         }
-        let mut warnings = Vec::new();
-        if patience() > 1 {
-            warnings.push(format!(
-                "with --patience {0}, all time limits are {0} times as long as shown",
-                patience()
-            ));
+        problems.extend(check_name_length(name, &nodes).err());
+
+        if !problems.is_empty() {
+            return Err(problems.into_iter().map(TopologyError::from).collect());
         }
-        // two are the smallest cluster in which a control plane joins
-        if etcd.is_none() && control_planes > 2 && control_planes.is_multiple_of(2) {
-            warnings.push(format!(
-                "{control_planes} control planes: etcd tolerates the loss of {} voters, the same as with {}; an odd number is better",
-                (control_planes - 1) / 2,
-                control_planes - 1
-            ));
-        }
-        let load_balancer = etcd.is_none() && spec.load_balancer.unwrap_or(control_planes > 1);
-        let kubeadm = Settings {
-            etcd_api_call: spec.timeouts.etcd_api_call.map(|limit| limit.0),
-            tls_bootstrap: spec.timeouts.tls_bootstrap.map(|limit| limit.0),
-            discovery: spec.timeouts.discovery.map(|limit| limit.0),
-            etcd_args: args(spec, patience()),
-        };
+
         Ok(Self {
-            name,
+            name: name.to_owned(),
             nodes,
-            load_balancer,
+            load_balancer: etcd.is_none()
+                && spec.load_balancer.unwrap_or(counts.control_planes > 1),
             subnet,
             discovery: spec.discovery,
             etcd,
-            kubeadm,
-            warnings,
+            kubeadm: Settings::from_spec(spec),
+            warnings: collect_warnings(counts.control_planes),
             ..Self::default()
         })
     }
@@ -432,46 +251,21 @@ impl Topology {
         control_planes: u8,
         workers: u8,
     ) -> Result<(Self, Vec<NodePlace>), TopologyError> {
-        if control_planes == 0 {
-            return Err(TopologyError::no_control_plane());
-        }
-        let asked = u16::from(control_planes) + u16::from(workers);
-        if asked > Self::MOST_NODES {
-            return Err(TopologyError::too_many("controlPlanes", asked));
-        }
-        let (mut nodes, mut new) = (Vec::new(), Vec::new());
-        for (role, count) in [
-            (Role::ControlPlane, control_planes),
-            (Role::Worker, workers),
-        ] {
-            let mut stay: Vec<&NodePlace> = self.nodes.iter().filter(|n| n.role == role).collect();
-            stay.sort_by_key(|n| n.number());
-            stay.truncate(usize::from(count));
-            let last = stay.last().map_or(0, |n| n.number());
-            new.extend(
-                (1..)
-                    .zip(stay.len()..usize::from(count))
-                    .map(|(more, _)| (role, last + more)),
-            );
-            nodes.extend(stay.into_iter().cloned());
-        }
-        // an index decides an address: start above the highest, to avoid the addresses of removed nodes
-        let highest = self.nodes.iter().map(|n| n.index).max().unwrap_or(0);
-        let most = u8::try_from(Self::MOST_NODES).unwrap_or(u8::MAX);
-        let taken: Vec<u8> = nodes.iter().map(|n| n.index).collect();
-        let free = (highest.saturating_add(1)..=most)
-            .chain(1..=highest)
-            .filter(|index| !taken.contains(index));
-        let new: Vec<_> = new
-            .into_iter()
-            .zip(free)
-            .map(|((role, n), index)| NodePlace::new(&self.name, role, n, index))
-            .collect();
-        if let Some(long) = long_name(&self.name, &new) {
-            return Err(long);
-        }
-        nodes.extend(new.iter().cloned());
-        nodes.sort_by_key(|n| n.index);
+        let counts = NodeCounts {
+            control_planes,
+            workers,
+            etcd_nodes: 0,
+        };
+        counts.check_minimum(None)?;
+        counts.check_maximum(false)?;
+
+        let mut nodes = self.lowest_numbered(Role::ControlPlane, control_planes);
+        nodes.extend(self.lowest_numbered(Role::Worker, workers));
+
+        let new_nodes = self.plan_missing_nodes(&nodes, counts);
+        check_name_length(&self.name, &new_nodes)?;
+        nodes.extend(new_nodes.iter().cloned());
+        nodes.sort_by_key(|node| node.index);
 
         let resized = Self {
             nodes,
@@ -479,8 +273,54 @@ impl Topology {
         };
         resized
             .pod_ranges(self.subnet, &PodRanges::new())
-            .map_err(|error| TopologyError::new("kubeadm", error.to_string()))?;
-        Ok((resized, new))
+            .map_err(TopologyProblem::PodSubnet)?;
+        Ok((resized, new_nodes))
+    }
+
+    /// At most `count` nodes of this role.
+    fn lowest_numbered(&self, role: Role, count: u8) -> Vec<NodePlace> {
+        let mut nodes: Vec<NodePlace> = self
+            .nodes
+            .iter()
+            .filter(|node| node.role == role)
+            .cloned()
+            .collect();
+        nodes.sort_by_key(NodePlace::number);
+        nodes.truncate(usize::from(count));
+        nodes
+    }
+
+    /// The nodes that must be added to the `remaining` ones to reach `counts`. Their numbers follow the highest of their role.
+    fn plan_missing_nodes(&self, remaining: &[NodePlace], counts: NodeCounts) -> Vec<NodePlace> {
+        let mut free_indexes = self.free_indexes(remaining).into_iter();
+
+        let mut new_nodes = Vec::new();
+        for (role, count) in counts.by_role() {
+            let numbers: Vec<u8> = remaining
+                .iter()
+                .filter(|node| node.role == role)
+                .map(NodePlace::number)
+                .collect();
+            let missing = usize::from(count) - numbers.len();
+
+            let mut number = numbers.into_iter().max().unwrap_or(0);
+            for index in free_indexes.by_ref().take(missing) {
+                number += 1;
+                new_nodes.push(NodePlace::new(&self.name, role, number, index));
+            }
+        }
+        new_nodes
+    }
+
+    /// An index decides an address: those above the highest come first, to avoid the addresses of removed nodes.
+    fn free_indexes(&self, remaining: &[NodePlace]) -> Vec<u8> {
+        let highest = self.nodes.iter().map(|node| node.index).max().unwrap_or(0);
+        let above_highest = highest.saturating_add(1)..=Self::max_index();
+
+        above_highest
+            .chain(1..=highest)
+            .filter(|index| remaining.iter().all(|node| node.index != *index))
+            .collect()
     }
 
     /// The range of each node's pods. `network`: the nodes' own, if it is known. Nodes in `existing` keep their ranges.
@@ -496,74 +336,215 @@ impl Topology {
         self.pod_subnet.assign(&indexes, network, existing)
     }
 
-    /// How many nodes have this role.
-    pub fn count(&self, role: Role) -> u8 {
-        u8::try_from(self.nodes.iter().filter(|node| node.role == role).count()).unwrap_or(u8::MAX)
+    /// How many learners etcd accepts at a time.
+    pub fn max_learners(&self) -> usize {
+        match &self.etcd {
+            Some(etcd) => etcd_flags::max_learners(&etcd.args, &etcd.env),
+            None => etcd_flags::max_learners(&self.kubeadm.etcd_args, &BTreeMap::new()),
+        }
     }
 
-    /// The load balancer's container.
+    // RENAME: count_nodes
+    pub fn count(&self, role: Role) -> u8 {
+        let count = self.nodes.iter().filter(|node| node.role == role).count();
+        u8::try_from(count).unwrap_or(u8::MAX)
+    }
+
+    pub(super) fn container_names(&self) -> Vec<String> {
+        let mut names: Vec<String> = self.nodes.iter().map(|node| node.name.clone()).collect();
+        if self.load_balancer {
+            names.push(self.load_balancer_name());
+        }
+        if self.extras.external_etcd.is_some() {
+            names.push(self.external_etcd_name());
+        }
+        names
+    }
+
     pub fn load_balancer_name(&self) -> String {
         format!("{}-lb", self.name)
     }
 
-    /// The container of an external etcd.
+    pub fn load_balancer_address(subnet: Subnet) -> Ipv4Addr {
+        subnet.host(LOAD_BALANCER_HOST)
+    }
+
     pub fn external_etcd_name(&self) -> String {
         format!("{}-etcd", self.name)
     }
 
-    /// Its address.
     pub fn external_etcd_address(subnet: Subnet) -> Ipv4Addr {
         subnet.host(EXTERNAL_ETCD_HOST)
     }
+}
 
-    /// The load balancer's address.
-    pub fn load_balancer_address(subnet: Subnet) -> Ipv4Addr {
-        subnet.host(LOAD_BALANCER_HOST)
+/// How many nodes of each role were asked for.
+#[derive(Clone, Copy)]
+struct NodeCounts {
+    control_planes: u8,
+    workers: u8,
+    etcd_nodes: u8,
+}
+
+impl NodeCounts {
+    fn from_spec(spec: &ClusterSpec) -> Self {
+        match spec.etcd.members {
+            Some(members) => Self {
+                control_planes: 0,
+                workers: spec.workers,
+                etcd_nodes: spec.etcd.nodes.unwrap_or(members),
+            },
+            None => Self {
+                control_planes: spec.control_planes.unwrap_or(1),
+                workers: spec.workers,
+                etcd_nodes: 0,
+            },
+        }
+    }
+
+    /// In the order in which nodes get their indexes.
+    fn by_role(self) -> [(Role, u8); 3] {
+        [
+            (Role::ControlPlane, self.control_planes),
+            (Role::Worker, self.workers),
+            (Role::Etcd, self.etcd_nodes),
+        ]
+    }
+
+    fn plan_nodes(self, cluster: &str) -> Vec<NodePlace> {
+        let mut indexes = 1..=u8::MAX;
+        let mut nodes = Vec::new();
+        for (role, count) in self.by_role() {
+            for (number, index) in (1..=count).zip(indexes.by_ref()) {
+                nodes.push(NodePlace::new(cluster, role, number, index));
+            }
+        }
+        nodes
+    }
+
+    fn check_minimum(self, etcd_only: Option<&EtcdAlone>) -> Result<(), TopologyProblem> {
+        match etcd_only {
+            None if self.control_planes == 0 => Err(TopologyProblem::NoControlPlane),
+            Some(etcd) if etcd.members == 0 => Err(TopologyProblem::NoMember),
+            Some(etcd) if self.etcd_nodes < etcd.members => Err(TopologyProblem::TooFewEtcdNodes {
+                members: etcd.members,
+                nodes: self.etcd_nodes,
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_maximum(self, is_etcd_only: bool) -> Result<(), TopologyProblem> {
+        let count =
+            u16::from(self.control_planes) + u16::from(self.workers) + u16::from(self.etcd_nodes);
+        if count > Topology::MOST_NODES {
+            return Err(TopologyProblem::TooManyNodes {
+                count,
+                max: Topology::MOST_NODES,
+                is_etcd_only,
+            });
+        }
+        Ok(())
     }
 }
 
-fn long_name(name: &str, nodes: &[NodePlace]) -> Option<TopologyError> {
-    let longest = nodes
-        .iter()
-        .map(|n| &n.name)
-        .max_by_key(|name| name.len())
-        .filter(|name| name.len() > LONGEST_NAME)?;
-    let most = (LONGEST_NAME + name.len()).saturating_sub(longest.len());
-    let why = format!(
-        "the cluster name {name:?} has {} characters, at most {most} fit: node {longest:?} would be longer than a host name may be ({LONGEST_NAME})",
-        name.len()
-    );
-    Some(TopologyError::new("name", why))
+/// Applies one entry of a workflow's `versions`.
+fn set_node_versions(
+    nodes: &mut [NodePlace],
+    entry: &NodeVersion,
+) -> Result<(), NodeVersionProblem> {
+    let numbers = entry.kubernetes.trim_start_matches('v');
+    if semver::Version::parse(numbers).is_err() {
+        return Err(NodeVersionProblem::IncompleteVersion(
+            entry.kubernetes.clone(),
+        ));
+    }
+    let version = format!("v{numbers}");
+    let first_index = nodes.iter().map(|node| node.index).min();
+
+    let mut selects_any = false;
+    for node in nodes {
+        let is_first = Some(node.index) == first_index;
+        if node.is_selected_by(&entry.nodes, is_first)? {
+            node.set_version(&version, is_first)?;
+            selects_any = true;
+        }
+    }
+
+    if !selects_any {
+        return Err(NodeVersionProblem::NoNode {
+            selector: entry.nodes.to_string(),
+        });
+    }
+    Ok(())
 }
 
-fn bad_name(name: &str) -> Option<TopologyError> {
-    let why = if name.is_empty() {
-        "is empty".to_owned()
-    } else if let Some(c) = name
+fn collect_warnings(control_planes: u8) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if patience() > 1 {
+        warnings.push(format!(
+            "with --patience {0}, all time limits are {0} times as long as shown",
+            patience()
+        ));
+    }
+
+    // two are the smallest cluster in which a control plane joins
+    if control_planes > 2 && control_planes.is_multiple_of(2) {
+        warnings.push(format!(
+                "{control_planes} control planes: etcd tolerates the loss of {} voters, the same as with {}; an odd number is better",
+                (control_planes - 1) / 2,
+                control_planes - 1
+            ));
+    }
+    warnings
+}
+
+fn check_name(name: &str) -> Result<(), TopologyProblem> {
+    let flaw = if name.is_empty() {
+        NameFlaw::Empty
+    } else if let Some(character) = name
         .chars()
-        .find(|c| !(c.is_ascii_lowercase() || c.is_ascii_digit() || *c == '-'))
+        .find(|character| !matches!(character, 'a'..='z' | '0'..='9' | '-'))
     {
-        format!("holds {c:?}")
+        NameFlaw::InvalidCharacter(character)
     } else if name.starts_with('-') || name.ends_with('-') {
-        "begins or ends with '-'".to_owned()
+        NameFlaw::DashAtEnd
     } else {
-        return None;
+        return Ok(());
     };
-    let rule = "it becomes part of host names, so use lower-case letters, digits and '-', with a letter or digit at both ends";
-    Some(TopologyError::new(
-        "name",
-        format!("the cluster name {name:?} {why}: {rule}"),
-    ))
+
+    Err(TopologyProblem::InvalidName {
+        name: name.to_owned(),
+        flaw,
+    })
 }
 
+/// Checks that the names of the nodes, which begin with the cluster's, can be host names.
+fn check_name_length(name: &str, nodes: &[NodePlace]) -> Result<(), TopologyProblem> {
+    match nodes.iter().max_by_key(|node| node.name.len()) {
+        Some(longest) if longest.name.len() > MAX_HOST_NAME_LENGTH => {
+            Err(TopologyProblem::NameTooLong {
+                name: name.to_owned(),
+                max_length: (MAX_HOST_NAME_LENGTH + name.len()).saturating_sub(longest.name.len()),
+                node: longest.name.clone(),
+                max_host_name_length: MAX_HOST_NAME_LENGTH,
+            })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// `None` unless it is a private /24.
 fn parse_subnet(text: &str) -> Option<Subnet> {
     let address: Ipv4Addr = text.strip_suffix("/24")?.parse().ok()?;
-    (address.octets()[3] == 0 && address.is_private()).then(|| Subnet::of(address))
+    let subnet = Subnet::of(address);
+    (address == subnet.host(0) && address.is_private()).then_some(subnet)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::workflow::EtcdSpec;
 
     fn spec(control_planes: u8, workers: u8) -> ClusterSpec {
         ClusterSpec {
@@ -573,62 +554,52 @@ mod tests {
         }
     }
 
-    fn refused(made: Result<Topology, Vec<TopologyError>>) -> String {
-        made.expect_err("wrong")
+    fn etcd_spec(members: u8, nodes: Option<u8>) -> ClusterSpec {
+        ClusterSpec {
+            etcd: EtcdSpec {
+                members: Some(members),
+                nodes,
+                ..EtcdSpec::default()
+            },
+            ..ClusterSpec::default()
+        }
+    }
+
+    fn plan(spec: &ClusterSpec, name: &str) -> Topology {
+        Topology::of(spec, Some(name)).expect("valid")
+    }
+
+    fn error_text(spec: &ClusterSpec) -> String {
+        let errors = Topology::of(spec, None).expect_err("invalid");
+        errors.iter().map(ToString::to_string).collect()
+    }
+
+    fn names_and_indexes(nodes: &[NodePlace]) -> String {
+        let entries: Vec<String> = nodes
             .iter()
-            .map(ToString::to_string)
-            .collect()
+            .map(|node| format!("{}={}", node.name, node.index))
+            .collect();
+        entries.join(" ")
     }
 
     #[test]
-    fn learners_are_let_in_as_etcd_is_told_by_flag_or_environment() {
-        let own = |all: &[(&str, &str)]| {
-            all.iter()
-                .map(|(k, v)| ((*k).to_owned(), (*v).to_owned()))
-                .collect::<Vec<_>>()
-        };
-        let of = |args: &[(&str, &str)], env: &[(&str, &str)]| {
-            max_learners(&own(args), &own(env).into_iter().collect())
-        };
-        assert_eq!(of(&[("snapshot-count", "7")], &[]), 1);
+    fn the_learner_limit_follows_the_flags_of_the_members() {
+        let mut topology = plan(&spec(3, 0), "x");
+        assert_eq!(topology.max_learners(), 1);
+
+        topology.kubeadm.etcd_args = vec![("max-learners".into(), "2".into())];
         assert_eq!(
-            of(&[("max-learners", "3")], &[("ETCD_MAX_LEARNERS", "5")]),
-            3,
-            "a flag comes before the environment"
-        );
-        assert_eq!(of(&[("experimental-max-learners", "2")], &[]), 2);
-        assert_eq!(of(&[], &[("ETCD_EXPERIMENTAL_MAX_LEARNERS", "4")]), 4);
-        let mut whole = Topology::of(&spec(3, 0), None).expect("fine");
-        assert_eq!(whole.max_learners(), 1);
-        whole.kubeadm.etcd_args = own(&[("max-learners", "2")]);
-        assert_eq!(
-            whole.max_learners(),
+            topology.max_learners(),
             2,
             "kubeadm's members get the flag too"
         );
-        whole.etcd = Some(EtcdAlone {
+
+        topology.etcd = Some(EtcdAlone {
             members: 1,
-            args: own(&[("max-learners", "4")]),
+            args: vec![("max-learners".into(), "4".into())],
             ..EtcdAlone::default()
         });
-        assert_eq!(whole.max_learners(), 4);
-    }
-
-    #[test]
-    fn on_a_slow_machine_elections_come_later_unless_the_workflow_says_when() {
-        let mut spec = spec(1, 0);
-        assert_eq!(args(&spec, 1), []);
-        let own = |all: [(&str, &str); 2]| all.map(|(k, v)| (k.to_owned(), v.to_owned()));
-        assert_eq!(
-            args(&spec, 5),
-            own([("heartbeat-interval", "500"), ("election-timeout", "5000")])
-        );
-        spec.etcd =
-            serde_json::from_str(r#"{"args": {"election-timeout": "9000"}}"#).expect("read");
-        assert_eq!(
-            args(&spec, 5),
-            own([("election-timeout", "9000"), ("heartbeat-interval", "500")])
-        );
+        assert_eq!(topology.max_learners(), 4);
     }
 
     #[test]
@@ -638,7 +609,7 @@ mod tests {
         let nodes: Vec<String> = topology
             .nodes
             .iter()
-            .map(|n| format!("{} {}", n.name, n.address(subnet)))
+            .map(|node| format!("{} {}", node.name, node.address(subnet)))
             .collect();
         assert_eq!(
             nodes,
@@ -655,72 +626,66 @@ mod tests {
 
     #[test]
     fn etcd_alone_has_nodes_for_members_that_come_later() {
-        let etcd = |members, nodes| ClusterSpec {
-            etcd: crate::workflow::EtcdSpec {
-                members: Some(members),
-                nodes,
-                ..Default::default()
-            },
-            ..ClusterSpec::default()
-        };
-        let topology = Topology::of(&etcd(1, Some(3)), Some("x")).expect("fine");
-        let nodes: Vec<String> = topology
-            .nodes
-            .iter()
-            .map(|n| format!("{}={}", n.name, n.index))
-            .collect();
-        assert_eq!(nodes, ["x-etcd-1=1", "x-etcd-2=2", "x-etcd-3=3"]);
-        assert!(!topology.load_balancer && topology.warnings.is_empty());
+        let topology = plan(&etcd_spec(1, Some(3)), "x");
         assert_eq!(
-            Topology::of(&etcd(2, None), None)
-                .expect("fine")
-                .nodes
-                .len(),
-            2
+            names_and_indexes(&topology.nodes),
+            "x-etcd-1=1 x-etcd-2=2 x-etcd-3=3"
         );
+        assert!(!topology.load_balancer && topology.warnings.is_empty());
+        assert_eq!(plan(&etcd_spec(2, None), "x").nodes.len(), 2);
+
         assert_eq!(
-            refused(Topology::of(&etcd(0, None), None)),
+            error_text(&etcd_spec(0, None)),
             "etcd.members: etcd needs at least 1 member"
         );
-        let few = "etcd.nodes: 3 members need 3 nodes, but there are only 2";
-        assert_eq!(refused(Topology::of(&etcd(3, Some(2)), None)), few);
+        assert_eq!(
+            error_text(&etcd_spec(3, Some(2))),
+            "etcd.nodes: 3 members need 3 nodes, but there are only 2"
+        );
     }
 
     #[test]
     fn names_go_on_counting_and_an_index_is_not_given_again_at_once() {
-        let shown = |nodes: &[NodePlace]| {
-            nodes
-                .iter()
-                .map(|n| format!("{}={}", n.name, n.index))
-                .collect::<Vec<_>>()
-                .join(" ")
-        };
-        let one = Topology::of(&spec(1, 1), Some("x")).expect("fine");
-        let (three, new) = one.resized(3, 1).expect("fine");
-        assert_eq!(shown(&new), "x-control-plane-2=3 x-control-plane-3=4");
+        let (grown, new_nodes) = plan(&spec(1, 1), "x").resized(3, 1).expect("valid");
         assert_eq!(
-            shown(&three.nodes),
+            names_and_indexes(&new_nodes),
+            "x-control-plane-2=3 x-control-plane-3=4"
+        );
+        assert_eq!(
+            names_and_indexes(&grown.nodes),
             "x-control-plane-1=1 x-worker-1=2 x-control-plane-2=3 x-control-plane-3=4"
         );
-        let (fewer, new) = three.resized(2, 2).expect("fine");
-        assert_eq!(shown(&new), "x-worker-2=5");
+        assert_eq!(grown.resized(3, 1).expect("valid"), (grown.clone(), vec![]));
+
+        let (shrunk, new_nodes) = grown.resized(2, 2).expect("valid");
+        assert_eq!(names_and_indexes(&new_nodes), "x-worker-2=5");
         assert_eq!(
-            shown(&fewer.nodes),
+            names_and_indexes(&shrunk.nodes),
             "x-control-plane-1=1 x-worker-1=2 x-control-plane-2=3 x-worker-2=5"
         );
-        assert_eq!(three.resized(3, 1).expect("fine"), (three.clone(), vec![]));
-        let full = Topology::of(&spec(240, 0), Some("x")).expect("fine");
-        let (_, new) = full.resized(239, 1).expect("fine");
-        assert_eq!(shown(&new), "x-worker-1=240");
-        assert_eq!(one.resized(0, 1), Err(TopologyError::no_control_plane()));
+
+        let (_, new_nodes) = plan(&spec(240, 0), "x").resized(239, 1).expect("valid");
+        assert_eq!(names_and_indexes(&new_nodes), "x-worker-1=240");
+    }
+
+    #[test]
+    fn an_impossible_size_is_refused() {
+        let topology = plan(&spec(1, 1), "x");
         assert_eq!(
-            one.resized(200, 100),
-            Err(TopologyError::too_many("controlPlanes", 300))
+            topology.resized(0, 1),
+            Err(TopologyProblem::NoControlPlane.into())
         );
-        let long = Topology::of(&spec(1, 0), Some(&"a".repeat(47)))
-            .expect("fine")
-            .resized(12, 0);
-        assert!(long.is_err_and(|error| error.to_string().contains("at most 46 fit")));
+
+        let too_many = TopologyProblem::TooManyNodes {
+            count: 300,
+            max: 240,
+            is_etcd_only: false,
+        };
+        assert_eq!(topology.resized(200, 100), Err(too_many.into()));
+
+        let with_long_name = plan(&spec(1, 0), &"a".repeat(47));
+        let error = with_long_name.resized(12, 0).expect_err("too long");
+        assert!(error.to_string().contains("at most 46 fit"));
     }
 
     #[test]
@@ -734,7 +699,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_many_lengths() {
+    fn a_name_must_fit_into_host_names() {
         for (length, fits) in [
             (1, true),
             (47, true),
@@ -757,23 +722,11 @@ mod tests {
 
     #[test]
     fn an_even_number_above_two_warns_and_zero_is_an_error() {
-        assert_eq!(
-            Topology::of(&spec(2, 0), None)
-                .expect("fine")
-                .warnings
-                .len(),
-            0
-        );
-        assert_eq!(
-            Topology::of(&spec(4, 0), None)
-                .expect("fine")
-                .warnings
-                .len(),
-            1
-        );
+        assert_eq!(plan(&spec(2, 0), "x").warnings.len(), 0);
+        assert_eq!(plan(&spec(4, 0), "x").warnings.len(), 1);
         assert_eq!(
             Topology::of(&spec(0, 0), None),
-            Err(vec![TopologyError::no_control_plane()])
+            Err(vec![TopologyProblem::NoControlPlane.into()])
         );
     }
 }

@@ -7,39 +7,37 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio::task::JoinSet;
 
-use super::inventory::{Found, InventoryError, index, node_of, role_of};
-use crate::cluster::node::{ClockMismatch, Node, NodeError, Role};
+use super::inventory::{Found, InventoryError, attach_node, node_index, node_role};
+use super::node::{ClockMismatch, Node, NodeError, Role};
 use crate::engine::{Container, Runtime};
 
-/// Timeout of one attempt to reach a node.
-const REACH: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The nodes of a cluster, as last seen.
+/// The nodes of a cluster as of the last update, and the connections to them.
+// RENAME: ClusterTracker
 pub struct Following {
     runtime: Arc<dyn Runtime>,
     nodes: BTreeMap<String, Followed>,
-    tries: JoinSet<Tried>,
+    attempts: JoinSet<FinishedAttempt>,
     clock_mismatch: Option<ClockMismatch>,
 }
 
-/// One node.
+// RENAME: TrackedNode
 pub struct Followed {
-    /// Its role.
     pub role: Role,
-    /// Its index in the cluster.
     pub index: u8,
     /// Its container's state.
     pub state: String,
     /// The connection to it, after the first successful attempt.
     pub node: Option<Arc<Node>>,
-    /// Why the last attempt to reach it failed.
+    /// Why the last attempt to connect failed.
+    // RENAME: connect_error
     pub why: Option<String>,
-    /// Is an attempt running?
-    trying: bool,
+    is_connecting: bool,
 }
 
 impl Followed {
-    /// A node that has not been looked at.
+    /// A node whose state is not known yet.
     pub fn new(role: Role, index: u8) -> Self {
         Self {
             role,
@@ -47,14 +45,24 @@ impl Followed {
             state: String::new(),
             node: None,
             why: None,
-            trying: false,
+            is_connecting: false,
         }
+    }
+
+    fn awaits_first_attempt(&self) -> bool {
+        self.state == "running" && self.node.is_none() && self.why.is_none()
     }
 }
 
-struct Tried {
-    name: String,
-    reached: Result<Option<Node>, ConnectError>,
+struct FinishedAttempt {
+    node_name: String,
+    result: Result<Connection, ConnectError>,
+}
+
+enum Connection {
+    First(Node),
+    /// The known node has a new agent.
+    Renewed,
 }
 
 #[derive(Debug, Error)]
@@ -71,72 +79,77 @@ impl Following {
         Self {
             runtime,
             nodes: BTreeMap::new(),
-            tries: JoinSet::new(),
+            attempts: JoinSet::new(),
             clock_mismatch: None,
         }
     }
 
-    /// Updates the nodes from the containers' labels, and tries to reach running nodes without a connection. `is_lost`: has the
-    /// connection to this node ended? Returns the nodes that no longer exist.
-    pub fn look(&mut self, found: &Found, is_lost: impl Fn(&str) -> bool) -> Vec<String> {
-        let gone: Vec<String> = self
-            .nodes
-            .keys()
-            .filter(|name| !found.nodes.iter().any(|c| c.name == **name))
-            .cloned()
-            .collect();
-        for name in &gone {
-            self.nodes.remove(name);
-        }
-        for container in &found.nodes {
-            let followed = self.nodes.entry(container.name.clone());
-            let followed =
-                followed.or_insert_with(|| Followed::new(role_of(container), index(container)));
-            followed.state.clone_from(&container.state);
-            let due = followed.node.is_none() || is_lost(&container.name);
-            if container.state == "running" && due && !followed.trying {
-                followed.trying = true;
-                self.tries.spawn(reach(
+    /// Updates the nodes from the containers' labels, and begins to connect to running nodes without a connection. `is_lost`: has the
+    /// connection to this node ended? Returns the nodes whose containers are gone.
+    // RENAME: update
+    pub fn look(&mut self, cluster: &Found, is_lost: impl Fn(&str) -> bool) -> Vec<String> {
+        let removed = self.forget_removed_nodes(&cluster.nodes);
+
+        for container in &cluster.nodes {
+            let tracked = self
+                .nodes
+                .entry(container.name.clone())
+                .or_insert_with(|| Followed::new(node_role(container), node_index(container)));
+            tracked.state.clone_from(&container.state);
+
+            let needs_connection = tracked.node.is_none() || is_lost(&container.name);
+            if container.state == "running" && needs_connection && !tracked.is_connecting {
+                tracked.is_connecting = true;
+                self.attempts.spawn(attempt_connection(
                     self.runtime.clone(),
                     container.clone(),
-                    followed.node.clone(),
+                    tracked.node.clone(),
                 ));
             }
         }
-        gone
+        removed
+    }
+
+    fn forget_removed_nodes(&mut self, containers: &[Container]) -> Vec<String> {
+        let mut removed = Vec::new();
+        self.nodes.retain(|name, _| {
+            let exists = containers.iter().any(|container| container.name == *name);
+            if !exists {
+                removed.push(name.clone());
+            }
+            exists
+        });
+        removed
     }
 
     /// Waits for the next attempt to end; returns the node if this was its first connection.
+    // RENAME: finish_next_attempt
     pub async fn reached(&mut self) -> Option<Arc<Node>> {
-        let Some(Ok(Tried { name, reached })) = self.tries.join_next().await else {
+        let Some(Ok(attempt)) = self.attempts.join_next().await else {
             return std::future::pending().await;
         };
-        let followed = self.nodes.get_mut(&name)?;
-        followed.trying = false;
-        match reached {
-            Ok(node) => {
-                followed.why = None;
-                let node = Arc::new(node?);
-                followed.node = Some(node.clone());
-                Some(node)
+
+        let tracked = self.nodes.get_mut(&attempt.node_name)?;
+        tracked.is_connecting = false;
+        tracked.why = attempt.result.as_ref().err().map(ToString::to_string);
+
+        match attempt.result {
+            Ok(Connection::First(node)) => {
+                tracked.node = Some(Arc::new(node));
+                tracked.node.clone()
             }
-            Err(error) => {
-                followed.why = Some(error.to_string());
-                if let ConnectError::Failed(InventoryError::Node(NodeError::Clock(mismatch))) =
-                    error
-                {
-                    self.clock_mismatch = Some(mismatch);
-                }
+            Err(ConnectError::Failed(InventoryError::Node(NodeError::Clock(mismatch)))) => {
+                self.clock_mismatch = Some(mismatch);
                 None
             }
+            Ok(Connection::Renewed) | Err(_) => None,
         }
     }
 
     /// Has each running node been reached, or at least tried?
+    // RENAME: has_tried_all_nodes
     pub fn tried(&self) -> bool {
-        self.nodes.values().all(|followed| {
-            followed.state != "running" || followed.node.is_some() || followed.why.is_some()
-        })
+        !self.nodes.values().any(Followed::awaits_first_attempt)
     }
 
     /// The error of a node with another clock, which no later attempt can change.
@@ -150,22 +163,35 @@ impl Following {
     }
 }
 
-/// Connects to a node, for the first time or again.
-async fn reach(runtime: Arc<dyn Runtime>, container: Container, known: Option<Arc<Node>>) -> Tried {
-    let reached = match known {
-        Some(node) => node
-            .renew(REACH)
-            .await
-            .map(|()| None)
-            .map_err(|e| InventoryError::from(e).into()),
-        None => match node_of(&runtime, &container, REACH).await {
-            Ok(Some(node)) => Ok(Some(node)),
-            Ok(None) => Err(ConnectError::NoAddress),
-            Err(e) => Err(e.into()),
-        },
+/// Connects to a node, again if it is `known`.
+async fn attempt_connection(
+    runtime: Arc<dyn Runtime>,
+    container: Container,
+    known: Option<Arc<Node>>,
+) -> FinishedAttempt {
+    let result = match known {
+        Some(node) => reconnect(&node).await,
+        None => connect(&runtime, &container).await,
     };
-    Tried {
-        name: container.name,
-        reached,
+    FinishedAttempt {
+        node_name: container.name,
+        result,
     }
+}
+
+async fn connect(
+    runtime: &Arc<dyn Runtime>,
+    container: &Container,
+) -> Result<Connection, ConnectError> {
+    match attach_node(runtime, container, CONNECT_TIMEOUT).await? {
+        Some(node) => Ok(Connection::First(node)),
+        None => Err(ConnectError::NoAddress),
+    }
+}
+
+async fn reconnect(node: &Node) -> Result<Connection, ConnectError> {
+    node.renew(CONNECT_TIMEOUT)
+        .await
+        .map_err(InventoryError::from)?;
+    Ok(Connection::Renewed)
 }

@@ -4,65 +4,86 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Where cgroups are mounted.
-pub(super) const ROOT: &str = "/sys/fs/cgroup";
+pub(super) const CGROUP_ROOT: &str = "/sys/fs/cgroup";
 /// How deep below the root an engine puts a container's cgroup, as in `system.slice/docker-ID.scope`.
-const DEEP: usize = 4;
-/// The most cgroups to visit; a node has some hundred.
-const MOST: usize = 10_000;
+const MAX_CONTAINER_DEPTH: usize = 4;
+/// A node has some hundred.
+const MAX_VISITED_CGROUPS: usize = 10_000;
 
 /// Unfreezes all cgroups below that of the container with this id, but not that one, which the engine controls.
-pub(super) fn unfreeze(root: &Path, id: &str) {
+pub(super) fn unfreeze(root: &Path, container_id: &str) {
     // an engine that returns no id must not select all cgroups
-    if id.len() < 12 || !id.chars().all(|c| c.is_ascii_alphanumeric()) {
+    if !is_container_id(container_id) {
         return;
     }
-    // v1 has a separate tree for the freezer
-    let tree = Some(root.join("freezer"))
-        .filter(|freezer| freezer.is_dir())
-        .unwrap_or_else(|| root.to_owned());
-    let Some(own) = find(&tree, id, DEEP) else {
+    let Some(container_cgroup) =
+        find_cgroup(&freezer_root(root), container_id, MAX_CONTAINER_DEPTH)
+    else {
         return;
     };
-    let mut open = folders(&own);
-    for _ in 0..MOST {
-        let Some(group) = open.pop() else { return };
-        for (file, frozen, unfrozen) in [
-            ("freezer.state", &["FROZEN", "FREEZING"][..], "THAWED"),
-            ("cgroup.freeze", &["1"], "0"),
-        ] {
-            let file = group.join(file);
-            if fs::read_to_string(&file).is_ok_and(|state| frozen.contains(&state.trim())) {
-                // without root permissions this fails, and the engine has to wait
-                let _ = fs::write(&file, unfrozen);
-            }
-        }
-        open.extend(folders(&group));
+
+    let mut pending = subfolders(&container_cgroup);
+    for _ in 0..MAX_VISITED_CGROUPS {
+        let Some(cgroup) = pending.pop() else { return };
+        thaw(
+            &cgroup.join("freezer.state"),
+            &["FROZEN", "FREEZING"],
+            "THAWED",
+        ); // v1
+        thaw(&cgroup.join("cgroup.freeze"), &["1"], "0"); // v2
+        pending.extend(subfolders(&cgroup));
     }
 }
 
-fn find(tree: &Path, id: &str, deep: usize) -> Option<PathBuf> {
-    let all = folders(tree);
-    let named = all
-        .iter()
-        .find(|folder| {
-            folder
-                .file_name()
-                .is_some_and(|name| name.to_string_lossy().contains(id))
-        })
-        .cloned();
-    named.or_else(|| {
-        if deep > 1 {
-            all.iter().find_map(|folder| find(folder, id, deep - 1))
-        } else {
-            None
-        }
-    })
+fn is_container_id(text: &str) -> bool {
+    text.len() >= 12 && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
 }
 
-fn folders(of: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(of).into_iter().flatten().flatten();
+/// cgroup v1 has a separate tree for the freezer.
+fn freezer_root(root: &Path) -> PathBuf {
+    let freezer = root.join("freezer");
+    if freezer.is_dir() {
+        freezer
+    } else {
+        root.to_owned()
+    }
+}
+
+fn thaw(state_file: &Path, frozen_states: &[&str], thawed_state: &str) {
+    let Ok(state) = fs::read_to_string(state_file) else {
+        return;
+    };
+    if frozen_states.contains(&state.trim()) {
+        // without root permissions this fails, and the engine has to wait
+        let _ = fs::write(state_file, thawed_state);
+    }
+}
+
+/// A folder below `parent` whose name contains the id.
+fn find_cgroup(parent: &Path, container_id: &str, max_depth: usize) -> Option<PathBuf> {
+    if max_depth == 0 {
+        return None;
+    }
+
+    let children = subfolders(parent);
+    for child in &children {
+        let name = child.file_name().unwrap_or_default();
+        if name.to_string_lossy().contains(container_id) {
+            return Some(child.clone());
+        }
+    }
+    children
+        .iter()
+        .find_map(|child| find_cgroup(child, container_id, max_depth - 1))
+}
+
+/// Without those that cannot be read.
+fn subfolders(dir: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = fs::read_dir(dir) else {
+        return Vec::new();
+    };
     entries
+        .flatten()
         .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()))
         .map(|entry| entry.path())
         .collect()
@@ -74,47 +95,44 @@ mod tests {
 
     const ID: &str = "1577ecf69d9a1577ecf69d9a";
 
-    /// Cgroups with the contents of their file before and after.
-    fn unfrozen(file: &str, groups: &[(&str, &str, &str)]) {
+    /// Each entry is a cgroup, with the contents of its `file` before and after.
+    fn assert_unfreezes(file: &str, cgroups: &[(&str, &str, &str)]) {
         let root = tempfile::tempdir().expect("a folder");
-        for (group, before, _) in groups {
-            fs::create_dir_all(root.path().join(group)).expect("made");
-            fs::write(root.path().join(group).join(file), before).expect("written");
+        for (cgroup, before, _) in cgroups {
+            let dir = root.path().join(cgroup);
+            fs::create_dir_all(&dir).expect("made");
+            fs::write(dir.join(file), before).expect("written");
         }
+
         unfreeze(root.path(), ID);
-        for (group, _, behind) in groups {
-            assert_eq!(
-                &fs::read_to_string(root.path().join(group).join(file)).expect("there"),
-                behind,
-                "{group}"
-            );
+
+        for (cgroup, _, after) in cgroups {
+            let state = fs::read_to_string(root.path().join(cgroup).join(file)).expect("there");
+            assert_eq!(state, *after, "{cgroup}");
         }
     }
 
     #[test]
     fn what_is_frozen_below_the_container_is_thawed_and_nothing_else() {
-        let own = format!("freezer/docker/{ID}");
-        let (pod, inner) = (
-            format!("{own}/kubepods/pod1"),
-            format!("{own}/kubepods/pod1/c1"),
-        );
+        let container = format!("freezer/docker/{ID}");
+        let pod = format!("{container}/kubepods/pod1");
+        let pod_container = format!("{pod}/c1");
         let v1 = [
-            (own.as_str(), "FROZEN\n", "FROZEN\n"),
+            (container.as_str(), "FROZEN\n", "FROZEN\n"),
             (&pod, "FROZEN\n", "THAWED"),
-            (&inner, "THAWED\n", "THAWED\n"),
+            (&pod_container, "THAWED\n", "THAWED\n"),
             ("freezer/docker/abcdefabcdef/pod2", "FROZEN\n", "FROZEN\n"),
         ];
-        unfrozen("freezer.state", &v1);
-        let own = format!("system.slice/docker-{ID}.scope");
-        let pod = format!("{own}/kubelet.slice/pod1");
-        unfrozen(
-            "cgroup.freeze",
-            &[
-                (&own, "0\n", "0\n"),
-                (&pod, "1\n", "0"),
-                ("other/pod", "1\n", "1\n"),
-            ],
-        );
+        assert_unfreezes("freezer.state", &v1);
+
+        let container = format!("system.slice/docker-{ID}.scope");
+        let pod = format!("{container}/kubelet.slice/pod1");
+        let v2 = [
+            (container.as_str(), "0\n", "0\n"),
+            (&pod, "1\n", "0"),
+            ("other/pod", "1\n", "1\n"),
+        ];
+        assert_unfreezes("cgroup.freeze", &v2);
     }
 
     #[test]

@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::Value;
+use thiserror::Error;
 
 use super::etcd_queries::member_list;
+use super::node::{Node, Role};
 use super::running::Cluster;
-use crate::cluster::node::{Node, Role};
 use crate::event::Member;
 
 /// Static pods of a control plane, in addition to etcd's.
@@ -20,83 +21,94 @@ const COMPONENTS: [&str; 3] = [
     "kube-scheduler",
 ];
 
-/// When the kubelet was started, and what time it is, in seconds since 1970.
-const KUBELET: &str = r#"since=$(systemctl show kubelet -P ActiveEnterTimestamp --timestamp=unix); echo "${since#@} $(date +%s)""#;
+/// Prints when the kubelet was started, and what time it is, in seconds since 1970.
+const KUBELET_UPTIME_SCRIPT: &str = r#"since=$(systemctl show kubelet -P ActiveEnterTimestamp --timestamp=unix); echo "${since#@} $(date +%s)""#;
 /// After this time a kubelet has reported on each pod: it probes every ten seconds.
-const SAID_ALL: i64 = 30;
-/// Timeout of one question.
-const ASK: Duration = Duration::from_secs(10);
+const KUBELET_REPORT_SECONDS: i64 = 30;
+const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Cluster {
     /// Checks that the node is Ready, its static pods are Ready, and its etcd member is a started voter.
-    ///
-    /// # Errors
-    /// What is not so.
+    // RENAME: check_node_settled
     pub async fn settled(&self, node: &Node) -> Result<(), String> {
-        if !self.ready_nodes().await?.0.contains(&node.name) {
+        let (ready_nodes, _) = self.ready_nodes().await?;
+        if !ready_nodes.contains(&node.name) {
             return Err("its Node object is not Ready".into());
         }
-        if node.role != Role::ControlPlane {
-            return Ok(());
+
+        if node.role == Role::ControlPlane {
+            self.check_static_pods_ready(node).await?;
+            if self.has_member(node) {
+                check_is_voter(node).await?;
+            }
         }
-        let kubelet = Kubelet::of(node).await;
-        let name = self.node_object_name(node).await?;
-        for component in COMPONENTS
-            .into_iter()
-            .chain(self.has_member(node).then_some("etcd"))
-        {
-            let pod = self.pod(component, &name).await?;
-            pod_is_ready(&pod, kubelet).map_err(|e| format!("{component}: {e}"))?;
-        }
+        Ok(())
+    }
+
+    async fn check_static_pods_ready(&self, node: &Node) -> Result<(), String> {
+        let mut components = COMPONENTS.to_vec();
         if self.has_member(node) {
-            is_voter(node).await
-        } else {
-            Ok(())
+            components.push("etcd");
         }
+
+        let kubelet = KubeletUptime::read(node).await;
+        let node_object = self.node_object_name(node).await?;
+        for component in components {
+            let pod = self.get_static_pod(component, &node_object).await?;
+            check_pod_ready(&pod, kubelet).map_err(|error| format!("{component}: {error}"))?;
+        }
+        Ok(())
     }
 
     /// Checks that the node's static pods run images with these tags; `etcd`: `None` for any.
     ///
     /// # Errors
     /// What runs instead.
+    // RENAME: check_image_tags
     pub async fn runs(
         &self,
         node: &Node,
         kubernetes: &str,
         etcd: Option<&str>,
     ) -> Result<(), String> {
-        let etcd = etcd
-            .filter(|_| self.has_member(node))
-            .map(|tag| ("etcd", tag));
-        let name = self.node_object_name(node).await?;
-        for (component, tag) in COMPONENTS
-            .map(|component| (component, kubernetes))
-            .into_iter()
-            .chain(etcd)
+        let node_object = self.node_object_name(node).await?;
+
+        for component in COMPONENTS {
+            self.check_image_tag(component, &node_object, kubernetes)
+                .await?;
+        }
+        if let Some(tag) = etcd
+            && self.has_member(node)
         {
-            let pod = self.pod(component, &name).await?;
-            let image = pod["status"]["containerStatuses"][0]["image"]
-                .as_str()
-                .unwrap_or_default();
-            if !has_tag(image, tag) {
-                return Err(format!("{component} still runs {image:?}"));
-            }
+            self.check_image_tag("etcd", &node_object, tag).await?;
+        }
+        Ok(())
+    }
+
+    async fn check_image_tag(
+        &self,
+        component: &str,
+        node_object: &str,
+        tag: &str,
+    ) -> Result<(), String> {
+        let pod = self.get_static_pod(component, node_object).await?;
+        let image = pod["status"]["containerStatuses"][0]["image"]
+            .as_str()
+            .unwrap_or_default();
+
+        if !has_tag(image, tag) {
+            return Err(format!("{component} still runs {image:?}"));
         }
         Ok(())
     }
 
     /// The version that the node's kubelet reports.
-    ///
-    /// # Errors
-    /// Why it is unknown.
     pub async fn kubelet_version(&self, node: &Node) -> Result<String, String> {
         let name = self.node_object_name(node).await?;
-        let body = self.ask_api(&format!("/api/v1/nodes/{name}")).await?;
-        let object: Value = serde_json::from_str(&body).map_err(|e| e.to_string())?;
-        Ok(object["status"]["nodeInfo"]["kubeletVersion"]
-            .as_str()
-            .unwrap_or_default()
-            .to_owned())
+        let object = self.get_json(&format!("/api/v1/nodes/{name}")).await?;
+
+        let version = object["status"]["nodeInfo"]["kubeletVersion"].as_str();
+        Ok(version.unwrap_or_default().to_owned())
     }
 
     /// Does the node run a member of the cluster's own etcd?
@@ -104,33 +116,38 @@ impl Cluster {
         node.role.has_member() && self.external_etcd.is_none()
     }
 
-    /// A static pod as an API server has it.
-    async fn pod(&self, component: &str, node_object: &str) -> Result<Value, String> {
-        let body = self
-            .ask_api(&format!(
-                "/api/v1/namespaces/kube-system/pods/{component}-{node_object}"
-            ))
-            .await?;
-        serde_json::from_str(&body).map_err(|e| e.to_string())
+    async fn get_static_pod(&self, component: &str, node_object: &str) -> Result<Value, String> {
+        let path = format!("/api/v1/namespaces/kube-system/pods/{component}-{node_object}");
+        self.get_json(&path).await
     }
 }
 
-/// How long a node's kubelet has been running.
+/// In seconds since 1970, by the node's clock.
 #[derive(Clone, Copy, Debug)]
-struct Kubelet {
-    since: i64,
+struct KubeletUptime {
+    started_at: i64,
     now: i64,
 }
 
-impl Kubelet {
-    /// `None` if the node cannot tell.
-    async fn of(node: &Node) -> Option<Self> {
-        let said = node.script(KUBELET, &[], ASK).await.ok()?;
-        let (since, now) = said.trim().split_once(' ')?;
+impl KubeletUptime {
+    /// `None` if the node does not report it.
+    async fn read(node: &Node) -> Option<Self> {
+        let output = node
+            .script(KUBELET_UPTIME_SCRIPT, &[], QUERY_TIMEOUT)
+            .await
+            .ok()?;
+        let (started_at, now) = output.trim().split_once(' ')?;
+
         Some(Self {
-            since: since.parse().ok()?,
+            started_at: started_at.parse().ok()?,
             now: now.parse().ok()?,
         })
+    }
+
+    /// Was a status of this time reported by an earlier kubelet, and has this one not had the time to correct it?
+    fn may_be_outdated(self, reported_at: Timestamp) -> bool {
+        reported_at.as_second() < self.started_at
+            && self.now - self.started_at < KUBELET_REPORT_SECONDS
     }
 }
 
@@ -139,34 +156,44 @@ fn has_tag(image: &str, version: &str) -> bool {
     image.ends_with(&format!(":{}", version.replace('+', "_")))
 }
 
-fn pod_is_ready(pod: &Value, kubelet: Option<Kubelet>) -> Result<(), String> {
-    let conditions = pod["status"]["conditions"]
-        .as_array()
-        .map(Vec::as_slice)
-        .unwrap_or_default();
-    let Some(ready) = conditions
+#[derive(Debug, Error)]
+enum PodNotReady {
+    #[error("its pod is not Ready")]
+    NoReadyCondition,
+    #[error(
+        "its pod was Ready before the kubelet restarted, and the new kubelet has not confirmed it yet"
+    )]
+    Unconfirmed,
+}
+
+fn check_pod_ready(pod: &Value, kubelet: Option<KubeletUptime>) -> Result<(), PodNotReady> {
+    let condition = find_ready_condition(pod).ok_or(PodNotReady::NoReadyCondition)?;
+    let ready_since = condition["lastTransitionTime"]
+        .as_str()
+        .and_then(|time| time.parse().ok());
+
+    if let Some(kubelet) = kubelet
+        && let Some(ready_since) = ready_since
+        && kubelet.may_be_outdated(ready_since)
+    {
+        return Err(PodNotReady::Unconfirmed);
+    }
+    Ok(())
+}
+
+fn find_ready_condition(pod: &Value) -> Option<&Value> {
+    let conditions = pod["status"]["conditions"].as_array()?;
+    conditions
         .iter()
         .find(|condition| condition["type"] == "Ready" && condition["status"] == "True")
-    else {
-        return Err("its pod is not Ready".into());
-    };
-    let since = ready["lastTransitionTime"]
-        .as_str()
-        .and_then(|at| at.parse::<Timestamp>().ok())
-        .map(Timestamp::as_second);
-    match (kubelet, since) {
-        (Some(kubelet), Some(since)) if since < kubelet.since && kubelet.now - kubelet.since < SAID_ALL => {
-            Err("its pod was Ready before the kubelet restarted, and the new kubelet has not confirmed it yet".into())
-        }
-        _ => Ok(()),
-    }
 }
 
 /// Checks that the node's etcd member is a voter. It is asked itself, since it only answers once it serves clients.
-async fn is_voter(node: &Node) -> Result<(), String> {
-    let members = member_list(node, ASK)
+async fn check_is_voter(node: &Node) -> Result<(), String> {
+    let members = member_list(node, QUERY_TIMEOUT)
         .await
-        .map_err(|saw| format!("etcd: {saw}"))?;
+        .map_err(|error| format!("etcd: {error}"))?;
+
     match Member::of_node(&members, &node.name, node.address).filter(|member| member.started()) {
         None => Err("etcd has no started member at its address".into()),
         Some(member) if member.learner => Err("its etcd member is a learner".into()),
@@ -190,25 +217,42 @@ mod tests {
 
     #[test]
     fn a_pod_is_ready_when_it_says_so() {
-        let pod =
-            |status: &str| json!({"status": {"conditions": [{"type": "Ready", "status": status}]}});
-        let is = |pod: &Value| pod_is_ready(pod, None).is_ok();
-        assert!(is(&pod("True")) && !is(&pod("False")) && !is(&json!({})));
+        assert!(check_pod_ready(&pod_with_ready_status("True"), None).is_ok());
+        assert!(check_pod_ready(&pod_with_ready_status("False"), None).is_err());
+        assert!(check_pod_ready(&json!({}), None).is_err());
+    }
+
+    fn pod_with_ready_status(status: &str) -> Value {
+        json!({"status": {"conditions": [{"type": "Ready", "status": status}]}})
     }
 
     #[test]
-    fn what_the_kubelet_before_has_said_is_not_taken_for_what_this_one_says() {
+    fn a_status_from_the_previous_kubelet_does_not_count() {
         // 2026-12-02T09:00:00Z is 1796202000
         let pod = json!({"status": {"conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": "2026-12-02T09:00:00Z"}]}});
-        let is = |since, now| pod_is_ready(&pod, Some(Kubelet { since, now })).is_ok();
-        assert!(is(1_796_201_990, 1_796_202_005), "reported by this kubelet");
-        assert!(
-            !is(1_796_202_001, 1_796_202_005),
-            "reported by the kubelet before"
-        );
-        assert!(
-            is(1_796_202_001, 1_796_202_031),
-            "this kubelet has had time to report a change"
-        );
+
+        for (started_at, now, is_ready, case) in [
+            (
+                1_796_201_990,
+                1_796_202_005,
+                true,
+                "reported by this kubelet",
+            ),
+            (
+                1_796_202_001,
+                1_796_202_005,
+                false,
+                "reported by the kubelet before",
+            ),
+            (
+                1_796_202_001,
+                1_796_202_031,
+                true,
+                "this kubelet has had time to report a change",
+            ),
+        ] {
+            let result = check_pod_ready(&pod, Some(KubeletUptime { started_at, now }));
+            assert_eq!(result.is_ok(), is_ready, "{case}");
+        }
     }
 }

@@ -3,10 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
-use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
+use serde_json::{Map, Value, json};
 
 use super::overrides::{ALLOCATE_NODE_CIDRS, KubeadmOverrides};
 use super::version_rules::Policy;
@@ -15,7 +12,7 @@ use crate::cluster::{PodSubnet, Secrets, Settings};
 use crate::event::Limits;
 
 /// Preflight errors that a container cannot avoid.
-const IGNORED_PREFLIGHT: &[&str] = &[
+const IGNORED_PREFLIGHT_ERRORS: &[&str] = &[
     // wants to load the kernel's configuration from the host's module tree
     "SystemVerification",
     // br_netfilter is a module, and pods' packets are routed, not bridged
@@ -24,8 +21,12 @@ const IGNORED_PREFLIGHT: &[&str] = &[
     "Swap",
 ];
 
+/// After a restart, components wait until the old lease ends, so it stays short also on a very slow machine.
+const MAX_LEASE_FACTOR: u32 = 4;
+
 /// Settings that all nodes of a cluster share.
 #[derive(Clone, Debug)]
+// RENAME: ClusterSettings
 pub struct Shared {
     /// `v1.36.3`.
     pub kubernetes: String,
@@ -37,7 +38,6 @@ pub struct Shared {
     pub name: String,
     /// `IP:PORT` of the load balancer or the first control plane.
     pub endpoint: String,
-    /// Its secrets.
     pub secrets: Secrets,
     /// URL of an etcd outside of the control planes.
     pub external_etcd: Option<String>,
@@ -47,19 +47,35 @@ pub struct Shared {
     pub kubeadm_overrides: KubeadmOverrides,
 }
 
+impl Shared {
+    fn is_slow_machine(&self) -> bool {
+        self.patience > 1
+    }
+}
+
 /// The documents for `kubeadm init` on a node.
 ///
 /// # Errors
 /// A timeout that this kubeadm does not know.
+// RENAME: init_documents
 pub fn init(
     shared: &Shared,
     policy: &Policy,
     node: &str,
     address: Ipv4Addr,
 ) -> Result<String, String> {
-    let api = policy.config_api();
+    let documents = vec![
+        cluster_configuration(shared, policy),
+        init_configuration(shared, policy, node, address)?,
+        kubelet_configuration(policy),
+        kube_proxy_configuration(),
+    ];
+    render(shared, documents)
+}
+
+fn cluster_configuration(shared: &Shared, policy: &Policy) -> Value {
     let mut cluster = json!({
-        "apiVersion": api,
+        "apiVersion": policy.config_api_version(),
         "kind": "ClusterConfiguration",
         "clusterName": shared.name,
         "kubernetesVersion": shared.kubernetes,
@@ -67,79 +83,100 @@ pub fn init(
         "networking": {"podSubnet": PodSubnet::default().pods.to_string()},
         "apiServer": {"certSANs": ["localhost", "127.0.0.1"]},
     });
-    // on a slow machine, both would give up their lease and restart; after a restart they wait until the old lease ends, so it stays short
-    let (lease, renewal) = (
-        format!("{}s", 15 * shared.patience.min(4)),
-        format!("{}s", 10 * shared.patience.min(4)),
-    );
-    let leases = [
-        ("leader-elect-lease-duration", &*lease),
-        ("leader-elect-renew-deadline", &*renewal),
-    ];
-    let leases = if shared.patience > 1 {
-        &leases[..]
-    } else {
-        &[]
-    };
-    cluster["controllerManager"]["extraArgs"] = args(
-        policy,
-        &[&[(ALLOCATE_NODE_CIDRS, "false")], leases].concat(),
-    );
-    if !leases.is_empty() {
-        cluster["scheduler"]["extraArgs"] = args(policy, leases);
+
+    let lease_flags = lease_flags(shared);
+    let mut controller_manager_flags = vec![(ALLOCATE_NODE_CIDRS.to_owned(), "false".to_owned())];
+    controller_manager_flags.extend_from_slice(&lease_flags);
+    cluster["controllerManager"]["extraArgs"] = extra_args(policy, &controller_manager_flags);
+    if !lease_flags.is_empty() {
+        cluster["scheduler"]["extraArgs"] = extra_args(policy, &lease_flags);
     }
-    if let Some(tag) = &shared.etcd_tag {
-        cluster["etcd"]["local"]["imageTag"] = json!(tag);
-    }
-    if !shared.settings.etcd_args.is_empty() {
-        let all: Vec<(&str, &str)> = shared
-            .settings
-            .etcd_args
-            .iter()
-            .map(|(name, value)| (name.as_str(), value.as_str()))
-            .collect();
-        cluster["etcd"]["local"]["extraArgs"] = args(policy, &all);
-    }
+
     if let Some(url) = &shared.external_etcd {
         cluster["etcd"] = json!({"external": {"endpoints": [url]}});
+    } else {
+        if let Some(tag) = &shared.etcd_tag {
+            cluster["etcd"]["local"]["imageTag"] = json!(tag);
+        }
+        if !shared.settings.etcd_args.is_empty() {
+            cluster["etcd"]["local"]["extraArgs"] = extra_args(policy, &shared.settings.etcd_args);
+        }
     }
+    cluster
+}
+
+/// Longer leases for the controller manager and the scheduler: on a slow machine, both would give up their lease and restart.
+fn lease_flags(shared: &Shared) -> Vec<(String, String)> {
+    if !shared.is_slow_machine() {
+        return Vec::new();
+    }
+
+    let factor = shared.patience.min(MAX_LEASE_FACTOR);
+    vec![
+        (
+            "leader-elect-lease-duration".into(),
+            format!("{}s", 15 * factor),
+        ),
+        (
+            "leader-elect-renew-deadline".into(),
+            format!("{}s", 10 * factor),
+        ),
+    ]
+}
+
+fn init_configuration(
+    shared: &Shared,
+    policy: &Policy,
+    node: &str,
+    address: Ipv4Addr,
+) -> Result<Value, String> {
     let mut init = json!({
-        "apiVersion": api,
+        "apiVersion": policy.config_api_version(),
         "kind": "InitConfiguration",
         "bootstrapTokens": [{"token": shared.secrets.token}],
         "certificateKey": shared.secrets.certificate_key,
         "localAPIEndpoint": {"advertiseAddress": address, "bindPort": path::API_PORT},
-        "nodeRegistration": registration(policy, node, address),
+        "nodeRegistration": node_registration(policy, node, address),
     });
-    limits(&mut init, shared, policy)?;
-    patches(&mut init, shared);
+
+    set_timeouts(&mut init, shared, policy)?;
+    set_patches_dir(&mut init, shared);
+    Ok(init)
+}
+
+fn kubelet_configuration(policy: &Policy) -> Value {
     let mut kubelet = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
         "cgroupDriver": "systemd",
         "failSwapOn": false,
-        "resolvConf": path::RESOLV,
+        "resolvConf": path::POD_RESOLV_CONF,
         // disk and memory are shared with the host: a full disk there must not evict pods
         "evictionHard": {"memory.available": "0%", "nodefs.available": "0%", "imagefs.available": "0%"},
         "imageGCHighThresholdPercent": 100,
     });
+
     // since 1.35 the kubelet does not start on cgroup v1 without this setting, which came with 1.31
-    if policy.at_least(31) {
+    if policy.is_at_least(31) {
         kubelet["failCgroupV1"] = json!(false);
     }
-    let proxy = json!({
+    kubelet
+}
+
+fn kube_proxy_configuration() -> Value {
+    json!({
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1",
         "kind": "KubeProxyConfiguration",
         // nf_conntrack_max is the host's and cannot be set from a container
         "conntrack": {"maxPerCore": 0},
-    });
-    documents(shared, vec![cluster, init, kubelet, proxy])
+    })
 }
 
 /// The document for `kubeadm join` on a node.
 ///
 /// # Errors
 /// A timeout that this kubeadm does not know.
+// RENAME: join_document
 pub fn join(
     shared: &Shared,
     policy: &Policy,
@@ -149,10 +186,10 @@ pub fn join(
     discovery: &Value,
 ) -> Result<String, String> {
     let mut join = json!({
-        "apiVersion": policy.config_api(),
+        "apiVersion": policy.config_api_version(),
         "kind": "JoinConfiguration",
         "discovery": discovery,
-        "nodeRegistration": registration(policy, node, address),
+        "nodeRegistration": node_registration(policy, node, address),
     });
     if control_plane {
         join["controlPlane"] = json!({
@@ -160,125 +197,139 @@ pub fn join(
             "localAPIEndpoint": {"advertiseAddress": address, "bindPort": path::API_PORT},
         });
     }
-    limits(&mut join, shared, policy)?;
-    patches(&mut join, shared);
-    documents(shared, vec![join])
+
+    set_timeouts(&mut join, shared, policy)?;
+    set_patches_dir(&mut join, shared);
+    render(shared, vec![join])
 }
 
 /// The document for `kubeadm upgrade`, since v1beta4: `apply`, `diff`, `node` and `plan` each read a part.
 ///
 /// # Errors
 /// A timeout that this kubeadm does not know.
+// RENAME: upgrade_document
 pub fn upgrade(shared: &Shared, policy: &Policy, version: &str) -> Result<String, String> {
-    let ignored = shared
-        .kubeadm_overrides
-        .ignored
-        .as_ref()
-        .map_or_else(|| json!(IGNORED_PREFLIGHT), |ignored| json!(ignored));
+    let ignored = match &shared.kubeadm_overrides.ignored {
+        Some(errors) => json!(errors),
+        None => json!(IGNORED_PREFLIGHT_ERRORS),
+    };
+
     let mut upgrade = json!({
-        "apiVersion": policy.config_api(),
+        "apiVersion": policy.config_api_version(),
         "kind": "UpgradeConfiguration",
         "apply": {
             "ignorePreflightErrors": ignored,
-            "kubernetesVersion": version, "forceUpgrade": true, "allowExperimentalUpgrades": true, "allowRCUpgrades": true,
+            "kubernetesVersion": version,
+            "forceUpgrade": true,
+            "allowExperimentalUpgrades": true,
+            "allowRCUpgrades": true,
         },
         "node": {"ignorePreflightErrors": ignored},
-        "plan": {"kubernetesVersion": version, "allowExperimentalUpgrades": true, "allowRCUpgrades": true, "ignorePreflightErrors": ignored},
+        "plan": {
+            "kubernetesVersion": version,
+            "allowExperimentalUpgrades": true,
+            "allowRCUpgrades": true,
+            "ignorePreflightErrors": ignored,
+        },
         "diff": {"kubernetesVersion": version},
     });
-    if shared.kubeadm_overrides.patches || shared.patience > 1 {
+    if shared.kubeadm_overrides.patches || shared.is_slow_machine() {
         for part in ["apply", "node"] {
             upgrade[part]["patches"] = json!({"directory": path::PATCHES});
         }
     }
-    limits(&mut upgrade, shared, policy)?;
-    documents(shared, vec![upgrade])
+
+    set_timeouts(&mut upgrade, shared, policy)?;
+    render(shared, vec![upgrade])
 }
 
 /// Names the folder with joinder's own patches, which only nodes on slow machines have (`cluster/node/files.rs`).
-fn patches(document: &mut Value, shared: &Shared) {
-    if shared.patience > 1 {
+fn set_patches_dir(document: &mut Value, shared: &Shared) {
+    if shared.is_slow_machine() {
         document["patches"] = json!({"directory": path::PATCHES});
     }
 }
 
 /// Sets kubeadm's timeouts that the workflow gives, and all of them on a slow machine.
-fn limits(document: &mut Value, shared: &Shared, policy: &Policy) -> Result<(), String> {
+fn set_timeouts(document: &mut Value, shared: &Shared, policy: &Policy) -> Result<(), String> {
     let Settings {
         etcd_api_call,
         tls_bootstrap,
         discovery,
         etcd_args: _,
     } = shared.settings;
-    let usual = Limits::default();
-    let minutes = Duration::from_mins;
-    for (name, given, usual) in [
-        ("etcdAPICall", etcd_api_call, usual.etcd_api_call),
-        ("tlsBootstrap", tls_bootstrap, usual.tls_bootstrap),
-        ("discovery", discovery, usual.discovery),
-        ("kubernetesAPICall", None, minutes(1)),
-        ("kubeletHealthCheck", None, minutes(4)),
-        ("controlPlaneComponentHealthCheck", None, minutes(4)),
-        ("upgradeManifests", None, minutes(5)),
-    ] {
-        if given.is_some() {
-            policy.timeouts()?;
-        }
-        // kubeadm 1.30 has no such setting
-        if given.is_some() || (shared.patience > 1 && policy.timeouts().is_ok()) {
-            document["timeouts"][name] = json!(format!(
-                "{}ms",
-                (given.unwrap_or(usual) * shared.patience).as_millis()
-            ));
-        }
+    let defaults = Limits::default();
+    let timeouts = [
+        ("etcdAPICall", etcd_api_call, defaults.etcd_api_call),
+        ("tlsBootstrap", tls_bootstrap, defaults.tls_bootstrap),
+        ("discovery", discovery, defaults.discovery),
+        ("kubernetesAPICall", None, Duration::from_mins(1)),
+        ("kubeletHealthCheck", None, Duration::from_mins(4)),
+        (
+            "controlPlaneComponentHealthCheck",
+            None,
+            Duration::from_mins(4),
+        ),
+        ("upgradeManifests", None, Duration::from_mins(5)),
+    ];
+
+    for (name, given, default) in timeouts {
+        let timeout = match given {
+            Some(timeout) => {
+                policy.timeouts()?;
+                timeout
+            }
+            None if shared.is_slow_machine() && policy.has_timeouts() => default,
+            None => continue,
+        };
+        let millis = (timeout * shared.patience).as_millis();
+        document["timeouts"][name] = json!(format!("{millis}ms"));
     }
     Ok(())
 }
 
-/// A CA's entry in `caCertHashes`: SHA-256 of its public key in DER.
-///
-/// # Errors
-/// When `pem` holds no certificate.
-pub fn ca_hash(pem: &[u8]) -> Result<String, String> {
-    let der = CertificateDer::from_pem_slice(pem).map_err(|e| e.to_string())?;
-    let (_, cert) = x509_parser::parse_x509_certificate(&der).map_err(|e| e.to_string())?;
-    Ok(format!(
-        "sha256:{:x}",
-        Sha256::digest(cert.public_key().raw)
-    ))
-}
-
-fn registration(policy: &Policy, node: &str, address: Ipv4Addr) -> Value {
+fn node_registration(policy: &Policy, node: &str, address: Ipv4Addr) -> Value {
+    let kubelet_flags = [("node-ip".to_owned(), address.to_string())];
     json!({
         "name": node,
-        "criSocket": path::CRI,
-        "ignorePreflightErrors": IGNORED_PREFLIGHT,
-        "kubeletExtraArgs": args(policy, &[("node-ip", &address.to_string())]),
+        "criSocket": path::CRI_ENDPOINT,
+        "ignorePreflightErrors": IGNORED_PREFLIGHT_ERRORS,
+        "kubeletExtraArgs": extra_args(policy, &kubelet_flags),
     })
 }
 
-fn args(policy: &Policy, args: &[(&str, &str)]) -> Value {
+/// Flags with their values, as a list in v1beta4 and as a map in v1beta3.
+fn extra_args(policy: &Policy, flags: &[(String, String)]) -> Value {
     if policy.v1beta4() {
-        args.iter()
-            .map(|(name, value)| json!({"name": name, "value": value}))
-            .collect()
+        let list = flags
+            .iter()
+            .map(|(name, value)| json!({"name": name, "value": value}));
+        Value::Array(list.collect())
     } else {
-        args.iter()
-            .map(|(name, value)| ((*name).to_owned(), json!(value)))
-            .collect::<serde_json::Map<_, _>>()
-            .into()
+        let map: Map<_, _> = flags
+            .iter()
+            .map(|(name, value)| (name.clone(), json!(value)))
+            .collect();
+        Value::Object(map)
     }
 }
 
-fn documents(shared: &Shared, mut all: Vec<Value>) -> Result<String, String> {
-    shared.kubeadm_overrides.change(&mut all);
-    let texts: Result<Vec<String>, _> = all.iter().map(serde_saphyr::to_string).collect();
-    Ok(texts.map_err(|e| e.to_string())?.join("---\n"))
+/// Applies the user's changes, and writes the documents as one YAML file.
+fn render(shared: &Shared, mut documents: Vec<Value>) -> Result<String, String> {
+    shared.kubeadm_overrides.apply(&mut documents);
+
+    let mut texts = Vec::new();
+    for document in &documents {
+        texts.push(serde_saphyr::to_string(document).map_err(|error| error.to_string())?);
+    }
+    Ok(texts.join("---\n"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 213, 0, 11);
 
     fn shared() -> Shared {
         Shared {
@@ -297,12 +348,28 @@ mod tests {
         }
     }
 
+    fn policy(version: &str) -> Policy {
+        Policy::of(version).expect("a version")
+    }
+
+    fn join_control_plane(shared: &Shared, version: &str) -> Result<String, String> {
+        join(shared, &policy(version), "cp-2", ADDRESS, true, &json!({}))
+    }
+
+    fn join_timeouts(shared: &Shared, version: &str) -> Vec<String> {
+        let text = join_control_plane(shared, version).expect("made");
+        text.lines()
+            .filter(|line| line.ends_with("ms"))
+            .map(|line| line.trim().to_owned())
+            .collect()
+    }
+
     #[test]
     fn preflight_errors_are_ignored_one_by_one() {
         assert!(
-            !IGNORED_PREFLIGHT
+            !IGNORED_PREFLIGHT_ERRORS
                 .iter()
-                .any(|e| e.eq_ignore_ascii_case("all"))
+                .any(|name| name.eq_ignore_ascii_case("all"))
         );
     }
 
@@ -318,9 +385,8 @@ mod tests {
             settings,
             ..shared()
         };
-        let address = Ipv4Addr::new(10, 213, 0, 11);
-        let policy = Policy::of("v1.36.3").expect("a version");
-        let text = init(&shared, &policy, "cp-1", address).expect("made");
+
+        let text = init(&shared, &policy("v1.36.3"), "cp-1", ADDRESS).expect("made");
         assert!(
             text.contains("    extraArgs:\n") && text.contains("name: max-learners"),
             "{text}"
@@ -329,16 +395,15 @@ mod tests {
             text.contains("timeouts:\n") && text.contains("  etcdAPICall: 20000ms"),
             "{text}"
         );
-        let text = join(&shared, &policy, "cp-2", address, true, &json!({})).expect("made");
+
+        let text = join_control_plane(&shared, "v1.36.3").expect("made");
         assert!(
             text.contains("  etcdAPICall: 20000ms") && text.contains("  discovery: 60000ms"),
             "{text}"
         );
-        let old = Policy::of("v1.30.0").expect("a version");
-        assert!(
-            join(&shared, &old, "cp-2", address, true, &json!({}))
-                .is_err_and(|why| why.contains("1.31"))
-        );
+
+        let error = join_control_plane(&shared, "v1.30.0").expect_err("too old");
+        assert!(error.contains("1.31"));
     }
 
     #[test]
@@ -352,23 +417,7 @@ mod tests {
             settings,
             ..shared()
         };
-        let timeouts = |shared: &Shared, version: &str| {
-            let policy = Policy::of(version).expect("a version");
-            let text = join(
-                shared,
-                &policy,
-                "cp-2",
-                Ipv4Addr::new(10, 213, 0, 12),
-                true,
-                &json!({}),
-            )
-            .expect("made");
-            text.lines()
-                .filter(|line| line.ends_with("ms"))
-                .map(|line| line.trim().to_owned())
-                .collect::<Vec<_>>()
-        };
-        let all = [
+        let expected = [
             "controlPlaneComponentHealthCheck: 1200000ms",
             "discovery: 1500000ms",
             "etcdAPICall: 100000ms",
@@ -377,19 +426,15 @@ mod tests {
             "tlsBootstrap: 1500000ms",
             "upgradeManifests: 1500000ms",
         ];
-        assert_eq!(timeouts(&slow, "v1.36.3"), all);
-        assert!(
-            timeouts(
-                &Shared {
-                    patience: 5,
-                    ..shared()
-                },
-                "v1.30.0"
-            )
-            .is_empty()
-        );
-        let policy = Policy::of("v1.36.3").expect("a version");
-        let text = init(&slow, &policy, "cp-1", Ipv4Addr::new(10, 213, 0, 11)).expect("made");
+        assert_eq!(join_timeouts(&slow, "v1.36.3"), expected);
+
+        let slow_with_defaults = Shared {
+            patience: 5,
+            ..shared()
+        };
+        assert!(join_timeouts(&slow_with_defaults, "v1.30.0").is_empty());
+
+        let text = init(&slow, &policy("v1.36.3"), "cp-1", ADDRESS).expect("made");
         assert_eq!(
             text.matches("leader-elect-renew-deadline\n").count(),
             2,
@@ -400,12 +445,7 @@ mod tests {
 
     #[test]
     fn plan_diff_and_apply_of_an_upgrade_get_the_new_version() {
-        let text = upgrade(
-            &shared(),
-            &Policy::of("v1.37.0").expect("a version"),
-            "v1.37.0",
-        )
-        .expect("made");
+        let text = upgrade(&shared(), &policy("v1.37.0"), "v1.37.0").expect("made");
 
         let document: Value = serde_saphyr::from_str(&text).expect("YAML");
         for part in ["plan", "diff", "apply"] {
@@ -415,20 +455,21 @@ mod tests {
 
     #[test]
     fn documents_follow_the_version() {
-        let address = Ipv4Addr::new(10, 213, 0, 11);
+        let shared = shared();
+        let discovery = json!({
+            "bootstrapToken": {"token": shared.secrets.token, "apiServerEndpoint": shared.endpoint, "caCertHashes": ["sha256:00"]},
+            "tlsBootstrapToken": shared.secrets.token,
+        });
+
         for version in ["v1.30.0", "v1.36.3"] {
-            let policy = Policy::of(version).expect("a version");
+            let policy = policy(version);
             let name = version.replace('.', "_");
-            insta::assert_snapshot!(
-                format!("init_{name}"),
-                init(&shared(), &policy, "cp-1", address).expect("made")
-            );
-            let discovery = json!({
-                "bootstrapToken": {"token": shared().secrets.token, "apiServerEndpoint": shared().endpoint, "caCertHashes": ["sha256:00"]},
-                "tlsBootstrapToken": shared().secrets.token,
-            });
-            let made = join(&shared(), &policy, "cp-2", address, true, &discovery).expect("made");
-            insta::assert_snapshot!(format!("join_{name}"), made);
+
+            let text = init(&shared, &policy, "cp-1", ADDRESS).expect("made");
+            insta::assert_snapshot!(format!("init_{name}"), text);
+
+            let text = join(&shared, &policy, "cp-2", ADDRESS, true, &discovery).expect("made");
+            insta::assert_snapshot!(format!("join_{name}"), text);
         }
     }
 }

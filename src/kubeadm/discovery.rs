@@ -2,9 +2,13 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::{self, PemObject};
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
+use thiserror::Error;
+use x509_parser::error::X509Error;
 
-use super::config;
 use super::overrides::DiscoveryMode;
 use crate::cluster::node::path;
 
@@ -19,6 +23,7 @@ pub struct Discovery {
 
 /// What discovery needs to know of the cluster.
 #[derive(Clone, Copy, Debug)]
+// RENAME: DiscoveryInput
 pub struct Known<'a> {
     /// `IP:PORT`.
     pub endpoint: &'a str,
@@ -27,13 +32,31 @@ pub struct Known<'a> {
     /// The cluster's CA; empty before `kubeadm init`.
     pub ca: &'a [u8],
     /// The administrator's kubeconfig, if the mode needs it; empty before `kubeadm init`.
+    // RENAME: admin_kubeconfig
     pub admin: &'a str,
 }
 
+#[derive(Debug, Error)]
+enum DiscoveryError {
+    #[error("{}: {}", path::CA, .0)]
+    CaNotPem(#[from] pem::Error),
+    #[error("{}: {}", path::CA, .0)]
+    CaNotX509(#[from] x509_parser::nom::Err<X509Error>),
+    #[error("{}: {}", path::ADMIN_CONF, .0)]
+    KubeconfigNotYaml(#[source] Box<serde_saphyr::Error>),
+    #[error("{}: {}", path::ADMIN_CONF, .0)]
+    CredentialsNotBase64(#[from] base64::DecodeError),
+    #[error("{} names no certificate", path::ADMIN_CONF)]
+    NoCredentials,
+}
+
 impl DiscoveryMode {
-    /// Does it need the administrator's kubeconfig?
+    // RENAME: needs_admin_kubeconfig
     pub fn wants_admin(self) -> bool {
-        matches!(self, Self::Embedded | Self::External)
+        matches!(
+            self,
+            Self::FileWithEmbeddedCertificates | Self::FileWithExternalCertificates
+        )
     }
 }
 
@@ -42,98 +65,129 @@ impl Discovery {
     ///
     /// # Errors
     /// When the CA or the kubeconfig cannot be read.
-    pub fn of(discover: DiscoveryMode, known: &Known<'_>) -> Result<Self, String> {
-        let by_file = json!({"file": {"kubeConfigPath": path::DISCOVERY}});
-        let ca = STANDARD.encode(known.ca);
-        let file = |user: &str| {
-            vec![(
-                path::DISCOVERY,
-                kubeconfig(&ca, known.endpoint, user).into_bytes(),
-            )]
+    // RENAME: new
+    pub fn of(mode: DiscoveryMode, input: &Known<'_>) -> Result<Self, String> {
+        let result = match mode {
+            DiscoveryMode::Token => Self::by_token(input),
+            DiscoveryMode::File => Ok(Self::by_file_without_credentials(input)),
+            DiscoveryMode::FileWithToken => Ok(Self::by_file_with_token(input)),
+            DiscoveryMode::FileWithEmbeddedCertificates => {
+                Self::by_file_with_embedded_certificates(input)
+            }
+            DiscoveryMode::FileWithExternalCertificates => {
+                Self::by_file_with_external_certificates(input)
+            }
         };
-        Ok(match discover {
-            DiscoveryMode::Token => {
-                let mut by_token =
-                    json!({"token": known.token, "apiServerEndpoint": known.endpoint});
-                if known.ca.is_empty() {
-                    by_token["unsafeSkipCAVerification"] = json!(true);
-                } else {
-                    by_token["caCertHashes"] = json!([
-                        config::ca_hash(known.ca).map_err(|e| format!("{}: {e}", path::CA))?
-                    ]);
-                }
-                Self {
-                    document: json!({"bootstrapToken": by_token, "tlsBootstrapToken": known.token}),
-                    files: Vec::new(),
-                }
-            }
-            DiscoveryMode::File => {
-                let document = json!({"file": {"kubeConfigPath": path::DISCOVERY}, "tlsBootstrapToken": known.token});
-                Self {
-                    document,
-                    files: file(""),
-                }
-            }
-            DiscoveryMode::FileWithToken => Self {
-                document: by_file,
-                files: file(&format!("    token: {}\n", known.token)),
-            },
-            DiscoveryMode::Embedded => {
-                let (cert, key) = credentials(known.admin)?;
-                let user =
-                    format!("    client-certificate-data: {cert}\n    client-key-data: {key}\n");
-                Self {
-                    document: by_file,
-                    files: file(&user),
-                }
-            }
-            DiscoveryMode::External => {
-                let (cert, key) = credentials(known.admin)?;
-                let [cert_at, key_at] = path::DISCOVERY_CLIENT;
-                let mut files = file(&format!(
-                    "    client-certificate: {cert_at}\n    client-key: {key_at}\n"
-                ));
-                for (at, text) in [(cert_at, cert), (key_at, key)] {
-                    files.push((
-                        at,
-                        STANDARD
-                            .decode(text)
-                            .map_err(|e| format!("{}: {e}", path::ADMIN_CONF))?,
-                    ));
-                }
-                Self {
-                    document: by_file,
-                    files,
-                }
-            }
+        result.map_err(|error| error.to_string())
+    }
+
+    fn by_token(input: &Known<'_>) -> Result<Self, DiscoveryError> {
+        let mut bootstrap_token =
+            json!({"token": input.token, "apiServerEndpoint": input.endpoint});
+        if input.ca.is_empty() {
+            bootstrap_token["unsafeSkipCAVerification"] = json!(true);
+        } else {
+            bootstrap_token["caCertHashes"] = json!([ca_hash(input.ca)?]);
+        }
+
+        Ok(Self {
+            document: json!({"bootstrapToken": bootstrap_token, "tlsBootstrapToken": input.token}),
+            files: Vec::new(),
         })
     }
+
+    fn by_file_without_credentials(input: &Known<'_>) -> Self {
+        let mut discovery = Self::by_file(input, None);
+        discovery.document["tlsBootstrapToken"] = json!(input.token);
+        discovery
+    }
+
+    fn by_file_with_token(input: &Known<'_>) -> Self {
+        let user = format!("    token: {}\n", input.token);
+        Self::by_file(input, Some(&user))
+    }
+
+    fn by_file_with_embedded_certificates(input: &Known<'_>) -> Result<Self, DiscoveryError> {
+        let Credentials { cert, key } = Credentials::from_kubeconfig(input.admin)?;
+        let user = format!("    client-certificate-data: {cert}\n    client-key-data: {key}\n");
+        Ok(Self::by_file(input, Some(&user)))
+    }
+
+    fn by_file_with_external_certificates(input: &Known<'_>) -> Result<Self, DiscoveryError> {
+        let Credentials { cert, key } = Credentials::from_kubeconfig(input.admin)?;
+        let cert_path = path::DISCOVERY_CLIENT_CERT;
+        let key_path = path::DISCOVERY_CLIENT_KEY;
+        let user = format!("    client-certificate: {cert_path}\n    client-key: {key_path}\n");
+
+        let mut discovery = Self::by_file(input, Some(&user));
+        discovery.files.push((cert_path, STANDARD.decode(cert)?));
+        discovery.files.push((key_path, STANDARD.decode(key)?));
+        Ok(discovery)
+    }
+
+    fn by_file(input: &Known<'_>, user: Option<&str>) -> Self {
+        let kubeconfig = render_kubeconfig(input, user);
+        Self {
+            document: json!({"file": {"kubeConfigPath": path::DISCOVERY_KUBECONFIG}}),
+            files: vec![(path::DISCOVERY_KUBECONFIG, kubeconfig.into_bytes())],
+        }
+    }
 }
 
-/// A kubeconfig with CA and server, and optionally a user.
-fn kubeconfig(ca: &str, endpoint: &str, user: &str) -> String {
+/// A CA's entry in `caCertHashes`: SHA-256 of its public key in DER.
+fn ca_hash(pem: &[u8]) -> Result<String, DiscoveryError> {
+    let der = CertificateDer::from_pem_slice(pem)?;
+    let (_, certificate) = x509_parser::parse_x509_certificate(&der)?;
+
+    let digest = Sha256::digest(certificate.public_key().raw);
+    Ok(format!("sha256:{digest:x}"))
+}
+
+/// A kubeconfig with CA and server. `user`: the indented lines of its user's credentials.
+fn render_kubeconfig(input: &Known<'_>, user: Option<&str>) -> String {
+    let ca = STANDARD.encode(input.ca);
+    let endpoint = input.endpoint;
     let cluster = format!("certificate-authority-data: {ca}\n    server: https://{endpoint}");
-    if user.is_empty() {
-        return format!(
+
+    match user {
+        None => format!(
             "apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n    {cluster}\n"
-        );
+        ),
+        Some(user) => format!(
+            "apiVersion: v1\nkind: Config\nclusters:\n- name: x\n  cluster:\n    {cluster}\ncontexts:\n- name: x\n  context:\n    cluster: x\n    user: x\ncurrent-context: x\nusers:\n- name: x\n  user:\n{user}"
+        ),
     }
-    format!(
-        "apiVersion: v1\nkind: Config\nclusters:\n- name: x\n  cluster:\n    {cluster}\ncontexts:\n- name: x\n  context:\n    cluster: x\n    user: x\ncurrent-context: x\nusers:\n- name: x\n  user:\n{user}"
-    )
 }
 
-/// Certificate and key of the first user of a kubeconfig, in base64.
-fn credentials(kubeconfig: &str) -> Result<(String, String), String> {
-    if kubeconfig.is_empty() {
-        return Ok((String::new(), String::new()));
+/// A client's certificate and key, in base64.
+#[derive(Default)]
+struct Credentials {
+    cert: String,
+    key: String,
+}
+
+impl Credentials {
+    /// Those of its first user; empty if there is no kubeconfig yet.
+    fn from_kubeconfig(kubeconfig: &str) -> Result<Self, DiscoveryError> {
+        if kubeconfig.is_empty() {
+            return Ok(Self::default());
+        }
+
+        let parsed: Value = serde_saphyr::from_str(kubeconfig)
+            .map_err(|error| DiscoveryError::KubeconfigNotYaml(Box::new(error)))?;
+        let user = &parsed["users"][0]["user"];
+        let cert = user["client-certificate-data"]
+            .as_str()
+            .ok_or(DiscoveryError::NoCredentials)?;
+        let key = user["client-key-data"]
+            .as_str()
+            .ok_or(DiscoveryError::NoCredentials)?;
+
+        Ok(Self {
+            cert: cert.to_owned(),
+            key: key.to_owned(),
+        })
     }
-    let value: Value =
-        serde_saphyr::from_str(kubeconfig).map_err(|e| format!("{}: {e}", path::ADMIN_CONF))?;
-    let text = |name: &str| value["users"][0]["user"][name].as_str().map(str::to_owned);
-    text("client-certificate-data")
-        .zip(text("client-key-data"))
-        .ok_or_else(|| format!("{} names no certificate", path::ADMIN_CONF))
 }
 
 #[cfg(test)]
@@ -141,16 +195,16 @@ mod tests {
     use super::*;
 
     const ADMIN: &str = "users:\n- name: a\n  user:\n    client-certificate-data: Q0VSVA==\n    client-key-data: S0VZ\n";
+    const INPUT: Known<'static> = Known {
+        endpoint: "10.0.0.2:6443",
+        token: "abcdef.0123",
+        ca: b"CA",
+        admin: ADMIN,
+    };
 
     #[test]
     fn each_mode_has_the_credentials_in_its_name() {
-        let known = Known {
-            endpoint: "10.0.0.2:6443",
-            token: "abcdef.0123",
-            ca: b"CA",
-            admin: ADMIN,
-        };
-        for (discover, document, files, holds) in [
+        for (mode, in_document, file_count, in_kubeconfig) in [
             (
                 DiscoveryMode::File,
                 "tlsBootstrapToken",
@@ -164,60 +218,65 @@ mod tests {
                 "token: abcdef.0123",
             ),
             (
-                DiscoveryMode::Embedded,
+                DiscoveryMode::FileWithEmbeddedCertificates,
                 "kubeConfigPath",
                 1,
                 "client-key-data: S0VZ",
             ),
             (
-                DiscoveryMode::External,
+                DiscoveryMode::FileWithExternalCertificates,
                 "kubeConfigPath",
                 3,
                 "client-key: /kinder/discovery-client-key.pem",
             ),
         ] {
-            let made = Discovery::of(discover, &known).expect("made");
+            let Discovery { document, files } = Discovery::of(mode, &INPUT).expect("made");
+
             assert!(
-                made.document.to_string().contains(document),
-                "{discover:?}: {}",
-                made.document
+                document.to_string().contains(in_document),
+                "{mode:?}: {document}"
             );
-            assert_eq!(made.files.len(), files, "{discover:?}");
-            let text = made.files.first().map_or_else(String::new, |(_, bytes)| {
-                String::from_utf8_lossy(bytes).into_owned()
-            });
-            assert!(text.contains(holds), "{discover:?}: {text}");
+            assert_eq!(files.len(), file_count, "{mode:?}");
+
+            let kubeconfig = String::from_utf8_lossy(&files[0].1);
+            assert!(kubeconfig.contains(in_kubeconfig), "{mode:?}: {kubeconfig}");
             assert_eq!(
-                text.contains("abcdef"),
-                discover == DiscoveryMode::FileWithToken,
-                "{discover:?}"
+                kubeconfig.contains("abcdef"),
+                mode == DiscoveryMode::FileWithToken,
+                "{mode:?}"
             );
-            serde_saphyr::from_str::<Value>(&text).expect("YAML");
+            serde_saphyr::from_str::<Value>(&kubeconfig).expect("YAML");
         }
-        let made = Discovery::of(DiscoveryMode::External, &known).expect("made");
+
+        let external =
+            Discovery::of(DiscoveryMode::FileWithExternalCertificates, &INPUT).expect("made");
         assert_eq!(
-            made.files[1],
+            external.files[1],
             ("/kinder/discovery-client-cert.pem", b"CERT".to_vec())
         );
-        let early = Discovery::of(DiscoveryMode::Token, &Known { ca: b"", ..known }).expect("made");
+    }
+
+    #[test]
+    fn before_there_is_a_ca_it_is_not_verified() {
+        let input = Known { ca: b"", ..INPUT };
+
+        let discovery = Discovery::of(DiscoveryMode::Token, &input).expect("made");
+
         assert_eq!(
-            early.document["bootstrapToken"]["unsafeSkipCAVerification"],
+            discovery.document["bootstrapToken"]["unsafeSkipCAVerification"],
             true
         );
-        // the hash needs a certificate
-        assert!(
-            Discovery::of(DiscoveryMode::Token, &known)
-                .is_err_and(|why| why.starts_with("/etc/kubernetes/pki/ca.crt"))
-        );
-        assert!(
-            Discovery::of(
-                DiscoveryMode::Embedded,
-                &Known {
-                    admin: "users: []",
-                    ..known
-                }
-            )
-            .is_err()
-        );
+    }
+
+    #[test]
+    fn a_ca_or_kubeconfig_without_a_certificate_is_refused() {
+        let error = Discovery::of(DiscoveryMode::Token, &INPUT).expect_err("no certificate");
+        assert!(error.starts_with("/etc/kubernetes/pki/ca.crt"));
+
+        let input = Known {
+            admin: "users: []",
+            ..INPUT
+        };
+        assert!(Discovery::of(DiscoveryMode::FileWithEmbeddedCertificates, &input).is_err());
     }
 }

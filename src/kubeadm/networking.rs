@@ -2,7 +2,7 @@
 
 use ipnet::{IpNet, Ipv4Net};
 
-use super::overrides::{ALLOCATE_NODE_CIDRS, KubeadmOverrides, flag_value};
+use super::overrides::{ALLOCATE_NODE_CIDRS, CLUSTER_CONFIGURATION, KubeadmOverrides, flag_value};
 use crate::cluster::{PodSubnet, PodSubnetError};
 
 /// The user's settings for the addresses of pods.
@@ -23,19 +23,16 @@ impl KubeadmOverrides {
         let default = PodSubnet::default();
         let mut warnings = Vec::new();
 
+        let pods = self.ipv4_subnet("podSubnet", &mut warnings)?;
+        let services = self.ipv4_subnet("serviceSubnet", &mut warnings)?;
         let subnet = PodSubnet {
-            pods: self
-                .ipv4_subnet("podSubnet", &mut warnings)?
-                .unwrap_or(default.pods),
-            services: self
-                .ipv4_subnet("serviceSubnet", &mut warnings)?
-                .unwrap_or(default.services),
+            pods: pods.unwrap_or(default.pods),
+            services: services.unwrap_or(default.services),
             node_prefix: self.node_prefix()?.unwrap_or(default.node_prefix),
         };
-        if self
-            .controller_manager_flag(ALLOCATE_NODE_CIDRS)
-            .is_some_and(|value| value != "false")
-        {
+
+        let allocates = self.controller_manager_flag(ALLOCATE_NODE_CIDRS);
+        if allocates.is_some_and(|value| value != "false") {
             warnings.push(format!(
                 "{ALLOCATE_NODE_CIDRS} stays false: joinder gives each Node its podCIDR from {}",
                 subnet.pods
@@ -51,11 +48,9 @@ impl KubeadmOverrides {
         key: &'static str,
         warnings: &mut Vec<String>,
     ) -> Result<Option<Ipv4Net>, PodSubnetError> {
-        let Some(value) = self
-            .cluster_setting(&format!("/networking/{key}"))
-            .filter(|value| **value != "")
-        else {
-            return Ok(None);
+        let value = match self.cluster_setting(&format!("/networking/{key}")) {
+            Some(value) if *value != "" => value,
+            _ => return Ok(None),
         };
 
         let mut ipv4 = None;
@@ -73,10 +68,14 @@ impl KubeadmOverrides {
                 }
             }
         }
-        ipv4.map(Some).ok_or_else(|| PodSubnetError::NoIpv4 {
-            key,
-            given: value.to_string(),
-        })
+
+        if ipv4.is_none() {
+            return Err(PodSubnetError::NoIpv4 {
+                key,
+                given: value.to_string(),
+            });
+        }
+        Ok(ipv4)
     }
 
     fn node_prefix(&self) -> Result<Option<u8>, PodSubnetError> {
@@ -95,20 +94,16 @@ impl KubeadmOverrides {
 
     /// The last value that the merged documents give to a flag of the controller manager.
     fn controller_manager_flag(&self, name: &str) -> Option<String> {
-        let documents = self
-            .merges
-            .iter()
+        let value = self
+            .patches_of_kind(CLUSTER_CONFIGURATION)
             .rev()
-            .filter(|document| document["kind"] == "ClusterConfiguration");
-        let value = documents
-            .map(|document| flag_value(&document["controllerManager"]["extraArgs"], name))
+            .map(|patch| flag_value(&patch["controllerManager"]["extraArgs"], name))
             .find(|value| !value.is_null())?;
 
-        Some(
-            value
-                .as_str()
-                .map_or_else(|| value.to_string(), str::to_owned),
-        )
+        match value.as_str() {
+            Some(text) => Some(text.to_owned()),
+            None => Some(value.to_string()),
+        }
     }
 }
 
@@ -153,15 +148,11 @@ mod tests {
                 0,
             ),
         ] {
-            let read = overrides(settings).pod_settings().expect(settings);
-            assert_eq!(
-                (
-                    read.subnet.pods.to_string().as_str(),
-                    read.subnet.node_prefix,
-                    read.warnings.len()
-                ),
-                (pods, node_prefix, warnings)
-            );
+            let actual = overrides(settings).pod_settings().expect(settings);
+
+            assert_eq!(actual.subnet.pods.to_string(), pods);
+            assert_eq!(actual.subnet.node_prefix, node_prefix);
+            assert_eq!(actual.warnings.len(), warnings);
         }
     }
 
@@ -206,7 +197,7 @@ mod tests {
         ] {
             let mut documents =
                 [json!({"kind": "ClusterConfiguration", "controllerManager": {"extraArgs": off}})];
-            overrides(settings).change(&mut documents);
+            overrides(settings).apply(&mut documents);
             assert_eq!(
                 documents[0]["controllerManager"]["extraArgs"], expected,
                 "{settings}"

@@ -3,9 +3,25 @@
 use std::str::FromStr;
 
 use serde_json::{Map, Value, json};
+use thiserror::Error;
 
-use super::version_rules::{Policy, check_key_algorithm};
+use super::version_rules::{Policy, UnsupportedKeyAlgorithm, check_key_algorithm};
 use crate::cluster::node::path;
+
+/// The controller manager's flag. It stays off: joinder gives each node a range and routes it, and the controller would choose others.
+pub(super) const ALLOCATE_NODE_CIDRS: &str = "allocate-node-cidrs";
+
+pub(super) const CLUSTER_CONFIGURATION: &str = "ClusterConfiguration";
+const INIT_CONFIGURATION: &str = "InitConfiguration";
+const JOIN_CONFIGURATION: &str = "JoinConfiguration";
+const PATCHABLE_KINDS: &[&str] = &[
+    CLUSTER_CONFIGURATION,
+    INIT_CONFIGURATION,
+    JOIN_CONFIGURATION,
+    "UpgradeConfiguration",
+    "KubeletConfiguration",
+    "KubeProxyConfiguration",
+];
 
 /// How the certificates of the first control plane get to the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -17,46 +33,6 @@ pub enum CopyCerts {
     Manual,
     /// They are not copied: the nodes have them.
     None,
-}
-
-/// How a joining node finds the cluster; the names are kinder's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DiscoveryMode {
-    /// By token, with the CA pinned.
-    Token,
-    /// By a file without credentials; the kubelet's certificate needs a token.
-    File,
-    /// By a file with the token in it.
-    FileWithToken,
-    /// By the administrator's kubeconfig.
-    Embedded,
-    /// The same, with certificate and key in separate files.
-    External,
-}
-
-impl DiscoveryMode {
-    /// The modes by their names.
-    pub const WORDS: [(&'static str, Self); 5] = [
-        ("token", Self::Token),
-        ("file", Self::File),
-        ("file-with-token", Self::FileWithToken),
-        ("file-with-embedded-client-certificates", Self::Embedded),
-        ("file-with-external-client-certificates", Self::External),
-    ];
-}
-
-impl FromStr for DiscoveryMode {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let found = Self::WORDS.into_iter().find(|(word, _)| *word == text);
-        found.map(|(_, mode)| mode).ok_or_else(|| {
-            format!(
-                "use one of {}",
-                Self::WORDS.map(|(word, _)| word).join(", ")
-            )
-        })
-    }
 }
 
 impl FromStr for CopyCerts {
@@ -72,26 +48,76 @@ impl FromStr for CopyCerts {
     }
 }
 
+/// How a joining node finds the cluster; the names are kinder's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DiscoveryMode {
+    /// By token, with the CA pinned.
+    Token,
+    /// By a file without credentials; the kubelet's certificate needs a token.
+    File,
+    /// By a file with the token in it.
+    FileWithToken,
+    /// By the administrator's kubeconfig.
+    FileWithEmbeddedCertificates,
+    /// The same, with certificate and key in separate files.
+    FileWithExternalCertificates,
+}
+
+impl DiscoveryMode {
+    const BY_NAME: [(&'static str, Self); 5] = [
+        ("token", Self::Token),
+        ("file", Self::File),
+        ("file-with-token", Self::FileWithToken),
+        (
+            "file-with-embedded-client-certificates",
+            Self::FileWithEmbeddedCertificates,
+        ),
+        (
+            "file-with-external-client-certificates",
+            Self::FileWithExternalCertificates,
+        ),
+    ];
+}
+
+impl FromStr for DiscoveryMode {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        for (name, mode) in Self::BY_NAME {
+            if name == text {
+                return Ok(mode);
+            }
+        }
+
+        let names = Self::BY_NAME.map(|(name, _)| name);
+        Err(format!("use one of {}", names.join(", ")))
+    }
+}
+
 /// Changes to kubeadm's flags and configuration. The default changes nothing.
 #[derive(Clone, Debug, Default)]
 pub struct KubeadmOverrides {
     /// kubeadm's `--v`.
     pub verbosity: Option<u8>,
     /// Run each phase as a command of its own.
+    // RENAME: run_phases_separately
     pub phases: bool,
     /// How certificates get to the other control planes.
     pub copy_certs: CopyCerts,
     /// How joining nodes find the cluster; default: the mode in the topology.
     pub discovery: Option<DiscoveryMode>,
     /// Preflight errors to ignore; default: joinder's own list.
+    // RENAME: ignored_preflight_errors
     pub ignored: Option<Vec<String>>,
     /// The configuration API's version, `v1beta4`; default: the newest that kubeadm knows.
     pub config_api: Option<String>,
-    /// Feature gates.
+    // RENAME: feature_gates
     pub gates: Vec<(String, bool)>,
     /// `encryptionAlgorithm` of the keys that kubeadm makes.
+    // RENAME: encryption_algorithm
     pub encryption: Option<String>,
     /// Is there a folder of patches for kubeadm in the nodes?
+    // RENAME: has_patches_dir
     pub patches: bool,
     /// Write documents even before there is a CA, without its hash.
     pub allow_no_ca: bool,
@@ -99,130 +125,147 @@ pub struct KubeadmOverrides {
     pub merges: Vec<Value>,
 }
 
-/// The controller manager's flag. It stays off: joinder gives each node a range and routes it, and the controller would choose others.
-pub(super) const ALLOCATE_NODE_CIDRS: &str = "allocate-node-cidrs";
+/// Why a user's document cannot be merged into kubeadm's.
+#[derive(Debug, Error)]
+enum PatchError {
+    #[error("{}", summarize_yaml_error(.0))]
+    Yaml(#[source] Box<serde_saphyr::Error>),
+    #[error("a document has no `kind`; name the one that it patches")]
+    NoKind,
+    #[error("{kind} is not one of kubeadm's documents: {}", PATCHABLE_KINDS.join(", "))]
+    UnknownKind { kind: String },
+    #[error(transparent)]
+    KeyAlgorithm(#[from] UnsupportedKeyAlgorithm),
+}
 
-/// Kinds that can be patched.
-const KINDS: &[&str] = &[
-    "ClusterConfiguration",
-    "InitConfiguration",
-    "JoinConfiguration",
-    "UpgradeConfiguration",
-    "KubeletConfiguration",
-    "KubeProxyConfiguration",
-];
+/// Only its first line: the others show the text, as joinder does.
+fn summarize_yaml_error(error: &serde_saphyr::Error) -> String {
+    let message = error.to_string();
+    let first_line = message.lines().next().unwrap_or_default();
+    first_line.trim_start_matches("error: ").to_owned()
+}
 
 impl KubeadmOverrides {
-    /// kubeadm's `--v`; joinder needs the lines of level 5.
-    pub fn level(&self) -> u8 {
-        self.verbosity.unwrap_or(5)
-    }
-
     /// The changes that a workflow makes by `cluster.kubeadm`.
-    ///
-    /// # Errors
-    /// What is wrong with them.
+    // RENAME: from_documents
     pub fn of(documents: Option<&str>) -> Result<Self, String> {
         let mut overrides = Self::default();
-        documents.map_or(Ok(()), |documents| overrides.patch(documents))?;
+        if let Some(text) = documents {
+            overrides.patch(text)?;
+        }
         Ok(overrides)
     }
 
     /// Adds the documents of a file to those that are merged.
-    ///
-    /// # Errors
-    /// What is wrong with them.
+    // RENAME: add_documents
     pub fn patch(&mut self, text: &str) -> Result<(), String> {
-        let documents: Vec<Value> = serde_saphyr::from_multiple(text).map_err(|e| {
-            // after its first line it shows the text, as joinder does
-            e.to_string()
-                .lines()
-                .next()
-                .unwrap_or_default()
-                .trim_start_matches("error: ")
-                .to_owned()
-        })?;
-        for document in documents {
-            let kind = document["kind"]
-                .as_str()
-                .ok_or("a document has no `kind`; name the one that it patches")?;
-            if !KINDS.contains(&kind) {
-                return Err(format!(
-                    "{kind} is not one of kubeadm's documents: {}",
-                    KINDS.join(", ")
-                ));
-            }
-            if let Some(algorithm) = document["encryptionAlgorithm"].as_str() {
-                check_key_algorithm(algorithm).map_err(|error| error.to_string())?;
-            }
-            self.merges.push(document);
+        self.parse_and_add(text).map_err(|error| error.to_string())
+    }
+
+    fn parse_and_add(&mut self, text: &str) -> Result<(), PatchError> {
+        let patches: Vec<Value> =
+            serde_saphyr::from_multiple(text).map_err(|error| PatchError::Yaml(Box::new(error)))?;
+
+        for patch in patches {
+            check_patch(&patch)?;
+            self.merges.push(patch);
         }
         Ok(())
     }
 
+    /// kubeadm's `--v`; joinder needs the lines of level 5.
+    // RENAME: log_level
+    pub fn level(&self) -> u8 {
+        self.verbosity.unwrap_or(5)
+    }
+
+    /// The rules for one version, with the chosen configuration API.
+    ///
+    /// # Errors
+    /// When that is no version, or there is no such API.
+    // RENAME: version_rules
+    pub fn policy(&self, kubernetes: &str) -> Result<Policy, String> {
+        let policy = Policy::of(kubernetes)?;
+        match &self.config_api {
+            Some(api) => policy
+                .with_config_api(api)
+                .map_err(|error| error.to_string()),
+            None => Ok(policy),
+        }
+    }
+
     /// What the merged documents set in the `ClusterConfiguration` at this JSON pointer.
     pub fn cluster_setting(&self, pointer: &str) -> Option<&Value> {
-        let documents = self
-            .merges
-            .iter()
-            .filter(|document| document["kind"] == "ClusterConfiguration");
-        documents
+        let last_value = self
+            .patches_of_kind(CLUSTER_CONFIGURATION)
             .rev()
-            .find_map(|document| document.pointer(pointer))
-            .filter(|value| !value.is_null())
+            .find_map(|patch| patch.pointer(pointer));
+        last_value.filter(|value| !value.is_null())
+    }
+
+    pub(super) fn patches_of_kind(&self, kind: &str) -> impl DoubleEndedIterator<Item = &Value> {
+        self.merges
+            .iter()
+            .filter(move |patch| patch["kind"] == kind)
     }
 
     /// Applies all changes to the documents of one command.
-    pub(super) fn change(&self, documents: &mut [Value]) {
+    pub(super) fn apply(&self, documents: &mut [Value]) {
         for document in documents {
             let kind = document["kind"].as_str().unwrap_or_default().to_owned();
             match kind.as_str() {
-                "ClusterConfiguration" => self.change_cluster(document),
-                "InitConfiguration" => self.change_node(document, ""),
-                "JoinConfiguration" => self.change_node(document, "/controlPlane"),
-                _ => {}
-            }
-            let is_worker = kind == "JoinConfiguration" && document.get("controlPlane").is_none();
-            let controller_manager = document.get("controllerManager").cloned();
-            for wanted in self
-                .merges
-                .iter()
-                .filter(|wanted| wanted["kind"] == kind.as_str())
-            {
-                merge(document, wanted, true);
-            }
-            if kind == "ClusterConfiguration"
-                && document.get("controllerManager") != controller_manager.as_ref()
-            {
-                keep_allocation_off(document);
-            }
-            if let Some(document) = document.as_object_mut().filter(|_| is_worker) {
-                document.remove("controlPlane");
+                CLUSTER_CONFIGURATION => self.apply_to_cluster(document),
+                INIT_CONFIGURATION => self.apply_to_init(document),
+                JOIN_CONFIGURATION => self.apply_to_join(document),
+                other => self.merge_patches(document, other),
             }
         }
     }
 
-    fn change_cluster(&self, cluster: &mut Value) {
+    fn apply_to_cluster(&self, cluster: &mut Value) {
         if !self.gates.is_empty() {
             let gates: Map<String, Value> = self
                 .gates
                 .iter()
-                .map(|(name, on)| (name.clone(), json!(on)))
+                .map(|(name, is_enabled)| (name.clone(), json!(is_enabled)))
                 .collect();
             cluster["featureGates"] = gates.into();
         }
         if let Some(algorithm) = &self.encryption {
             cluster["encryptionAlgorithm"] = json!(algorithm);
         }
+
+        let controller_manager = cluster.get("controllerManager").cloned();
+        self.merge_patches(cluster, CLUSTER_CONFIGURATION);
+        if cluster.get("controllerManager") != controller_manager.as_ref() {
+            keep_allocation_off(cluster);
+        }
     }
 
-    /// `keyed`: a pointer to what has the certificate key.
-    fn change_node(&self, document: &mut Value, keyed: &str) {
-        if self.copy_certs != CopyCerts::Auto
-            && let Some(Value::Object(keyed)) = document.pointer_mut(keyed)
-        {
-            keyed.remove("certificateKey");
+    fn apply_to_init(&self, init: &mut Value) {
+        if self.copy_certs != CopyCerts::Auto {
+            remove_field(init, "certificateKey");
         }
+        self.apply_node_settings(init);
+        self.merge_patches(init, INIT_CONFIGURATION);
+    }
+
+    fn apply_to_join(&self, join: &mut Value) {
+        let is_worker = join.get("controlPlane").is_none();
+
+        if !is_worker && self.copy_certs != CopyCerts::Auto {
+            remove_field(&mut join["controlPlane"], "certificateKey");
+        }
+        self.apply_node_settings(join);
+        self.merge_patches(join, JOIN_CONFIGURATION);
+
+        // a patch that is meant for control planes must not turn a worker into one
+        if is_worker {
+            remove_field(join, "controlPlane");
+        }
+    }
+
+    fn apply_node_settings(&self, document: &mut Value) {
         if let Some(ignored) = &self.ignored {
             document["nodeRegistration"]["ignorePreflightErrors"] = json!(ignored);
         }
@@ -231,27 +274,36 @@ impl KubeadmOverrides {
         }
     }
 
-    /// The rules for one version, with the chosen configuration API.
-    ///
-    /// # Errors
-    /// When that is no version, or there is no such API.
-    pub fn policy(&self, kubernetes: &str) -> Result<Policy, String> {
-        let policy = Policy::of(kubernetes)?;
-        match &self.config_api {
-            Some(api) => policy.with_config_api(api),
-            None => Ok(policy),
+    fn merge_patches(&self, document: &mut Value, kind: &str) {
+        for patch in self.patches_of_kind(kind) {
+            merge_document(document, patch);
         }
     }
 }
 
+fn check_patch(patch: &Value) -> Result<(), PatchError> {
+    let kind = patch["kind"].as_str().ok_or(PatchError::NoKind)?;
+    if !PATCHABLE_KINDS.contains(&kind) {
+        return Err(PatchError::UnknownKind {
+            kind: kind.to_owned(),
+        });
+    }
+
+    if let Some(algorithm) = patch["encryptionAlgorithm"].as_str() {
+        check_key_algorithm(algorithm)?;
+    }
+    Ok(())
+}
+
 /// A flag's value in `extraArgs`, which is a list in v1beta4 and a map in v1beta3; null if it is not there.
 pub(super) fn flag_value<'a>(args: &'a Value, name: &str) -> &'a Value {
-    match args
-        .as_array()
-        .and_then(|list| list.iter().rfind(|arg| arg["name"] == name))
-    {
+    let Some(list) = args.as_array() else {
+        return &args[name];
+    };
+
+    match list.iter().rfind(|arg| arg["name"] == name) {
         Some(arg) => &arg["value"],
-        None => &args[name],
+        None => &Value::Null,
     }
 }
 
@@ -269,47 +321,54 @@ fn keep_allocation_off(cluster: &mut Value) {
     } else {
         json!([{"name": ALLOCATE_NODE_CIDRS, "value": "false"}])
     };
-    merge(
-        cluster,
-        &json!({"controllerManager": {"extraArgs": off}}),
-        true,
-    );
+    merge(cluster, &json!({"controllerManager": {"extraArgs": off}}));
 }
 
-/// RFC 7386, except that `kind` and `apiVersion` of the document stay, and that lists of arguments are merged by name.
-fn merge(into: &mut Value, from: &Value, outermost: bool) {
-    if let (Value::Array(ours), Value::Array(theirs)) = (&mut *into, from)
-        && !theirs.is_empty()
-        && ours
-            .iter()
-            .chain(theirs)
-            .all(|entry| entry["name"].is_string())
-    {
-        ours.retain(|our| theirs.iter().all(|their| their["name"] != our["name"]));
-        ours.extend(theirs.iter().cloned());
-        return;
-    }
-    let Value::Object(from) = from else {
-        from.clone_into(into);
-        return;
-    };
-    if !into.is_object() {
-        *into = json!({});
-    }
-    let Value::Object(into) = into else { return };
-    for (name, value) in from {
-        if outermost && (name == "kind" || name == "apiVersion") {
-            continue;
+/// [`merge`], except that the document keeps its `kind` and `apiVersion`.
+fn merge_document(document: &mut Value, patch: &Value) {
+    let mut patch = patch.clone();
+    remove_field(&mut patch, "kind");
+    remove_field(&mut patch, "apiVersion");
+    merge(document, &patch);
+}
+
+/// RFC 7386, except that lists of arguments are merged by name.
+fn merge(target: &mut Value, patch: &Value) {
+    match (target, patch) {
+        (Value::Array(entries), Value::Array(new_entries))
+            if !new_entries.is_empty()
+                && all_have_names(entries)
+                && all_have_names(new_entries) =>
+        {
+            entries.retain(|entry| new_entries.iter().all(|new| new["name"] != entry["name"]));
+            entries.extend_from_slice(new_entries);
         }
+        (target, Value::Object(fields)) => merge_fields(target, fields),
+        (target, _) => patch.clone_into(target),
+    }
+}
+
+fn merge_fields(target: &mut Value, fields: &Map<String, Value>) {
+    if !target.is_object() {
+        *target = json!({});
+    }
+
+    for (name, value) in fields {
         if value.is_null() {
-            into.remove(name);
+            remove_field(target, name);
         } else {
-            merge(
-                into.entry(name.clone()).or_insert(Value::Null),
-                value,
-                false,
-            );
+            merge(&mut target[name], value);
         }
+    }
+}
+
+fn all_have_names(entries: &[Value]) -> bool {
+    entries.iter().all(|entry| entry["name"].is_string())
+}
+
+fn remove_field(object: &mut Value, name: &str) {
+    if let Some(fields) = object.as_object_mut() {
+        fields.remove(name);
     }
 }
 
@@ -317,32 +376,48 @@ fn merge(into: &mut Value, from: &Value, outermost: bool) {
 mod tests {
     use super::*;
 
+    fn arg(name: &str, value: &str) -> Value {
+        json!({"name": name, "value": value})
+    }
+
     #[test]
     fn patches_are_merged_into_documents_of_the_same_kind() {
-        let mut kubeadm_overrides = KubeadmOverrides::default();
+        let mut overrides = KubeadmOverrides::default();
         let text = "kind: ClusterConfiguration\nnetworking: {podSubnet: null, dnsDomain: x}\nnew: {a: {b: null, c: 1}}\n---\nkind: InitConfiguration\nskipPhases: [addon]\n";
-        kubeadm_overrides.patch(text).expect("fine");
+        overrides.patch(text).expect("fine");
         let mut documents = [
             json!({"apiVersion": "v1", "kind": "ClusterConfiguration", "networking": {"podSubnet": "p", "serviceSubnet": "s"}}),
             json!({"kind": "KubeletConfiguration"}),
         ];
-        kubeadm_overrides.change(&mut documents);
-        let want = json!({"apiVersion": "v1", "kind": "ClusterConfiguration",
-            "networking": {"serviceSubnet": "s", "dnsDomain": "x"}, "new": {"a": {"c": 1}}});
-        assert_eq!(documents[0], want);
-        let arg = |name: &str, value: &str| json!({"name": name, "value": value});
-        let mut args = json!({"args": [arg("a", "1"), arg("b", "2")], "names": ["x"]});
-        merge(
-            &mut args,
-            &json!({"args": [arg("b", "3"), arg("b", "4")], "names": ["y"]}),
-            false,
-        );
+
+        overrides.apply(&mut documents);
+
+        let expected = json!({
+            "apiVersion": "v1",
+            "kind": "ClusterConfiguration",
+            "networking": {"serviceSubnet": "s", "dnsDomain": "x"},
+            "new": {"a": {"c": 1}},
+        });
+        assert_eq!(documents[0], expected);
+        assert_eq!(documents[1], json!({"kind": "KubeletConfiguration"}));
+    }
+
+    #[test]
+    fn lists_of_arguments_are_merged_by_name_and_other_lists_are_replaced() {
+        let mut document = json!({"args": [arg("a", "1"), arg("b", "2")], "names": ["x"]});
+        let patch = json!({"args": [arg("b", "3"), arg("b", "4")], "names": ["y"]});
+
+        merge(&mut document, &patch);
+
         assert_eq!(
-            args,
+            document,
             json!({"args": [arg("a", "1"), arg("b", "3"), arg("b", "4")], "names": ["y"]})
         );
-        assert_eq!(documents[1], json!({"kind": "KubeletConfiguration"}));
-        for (text, says) in [
+    }
+
+    #[test]
+    fn an_unusable_patch_is_refused_with_the_reason() {
+        for (text, expected) in [
             ("a: 1", "no `kind`"),
             ("kind: Pod", "Pod is not one of"),
             ("a: [", ""),
@@ -351,14 +426,14 @@ mod tests {
                 "cannot read ML-DSA-44 keys",
             ),
         ] {
-            let why = kubeadm_overrides.patch(text).expect_err("wrong");
-            assert!(why.contains(says), "{text}: {why}");
+            let error = KubeadmOverrides::of(Some(text)).expect_err("wrong");
+            assert!(error.contains(expected), "{text}: {error}");
         }
     }
 
     #[test]
     fn each_flag_changes_its_field() {
-        let kubeadm_overrides = KubeadmOverrides {
+        let overrides = KubeadmOverrides {
             copy_certs: CopyCerts::Manual,
             ignored: Some(vec!["Swap".into()]),
             gates: vec![("A".into(), true), ("B".into(), false)],
@@ -372,14 +447,18 @@ mod tests {
             json!({"kind": "JoinConfiguration", "controlPlane": {"certificateKey": "k", "localAPIEndpoint": {}}}),
             json!({"kind": "JoinConfiguration"}),
         ];
-        kubeadm_overrides.change(&mut documents);
+
+        overrides.apply(&mut documents);
+
         let patches = json!({"directory": "/kinder/patches"});
         let node = json!({"ignorePreflightErrors": ["Swap"]});
         assert_eq!(documents[0]["featureGates"], json!({"A": true, "B": false}));
         assert_eq!(documents[0]["encryptionAlgorithm"], "ECDSA-P384");
+
         let init = json!({"kind": "InitConfiguration", "patches": patches,
             "nodeRegistration": {"name": "n", "ignorePreflightErrors": ["Swap"]}});
         assert_eq!(documents[1], init);
+
         let join = json!({"kind": "JoinConfiguration", "patches": patches,
             "controlPlane": {"localAPIEndpoint": {}}, "nodeRegistration": node});
         assert_eq!(documents[2], join);
@@ -388,13 +467,13 @@ mod tests {
 
     #[test]
     fn modes_have_the_names_of_kinders_flags() {
-        for (word, mode) in DiscoveryMode::WORDS {
-            assert_eq!(word.parse(), Ok(mode));
+        for (name, mode) in DiscoveryMode::BY_NAME {
+            assert_eq!(name.parse(), Ok(mode));
         }
         assert!(
             "bogus"
                 .parse::<DiscoveryMode>()
-                .is_err_and(|why| why.contains("file-with-token"))
+                .is_err_and(|error| error.contains("file-with-token"))
         );
         assert_eq!("none".parse(), Ok(CopyCerts::None));
         assert!("yes".parse::<CopyCerts>().is_err());

@@ -3,15 +3,15 @@
 use super::version_rules::Policy;
 
 /// A kubeadm command and its additional flags.
-pub type Run = (&'static str, &'static [&'static str]);
+pub type Invocation = (&'static str, &'static [&'static str]);
 
 /// `kubeadm init`, in the order of `cmd/kubeadm/app/cmd/init.go`. Without `show-join-command`, which only prints, and `wait-control-plane`,
 /// which takes no configuration and would wait for another cluster.
-const INIT: &[Run] = &[
+const INIT_PHASES: &[Invocation] = &[
     ("init phase preflight", &[]),
     ("init phase certs all", &[]),
     ("init phase kubeconfig all", &[]),
-    ("init phase etcd local", &[]),
+    INIT_ETCD,
     ("init phase control-plane all", &[]),
     ("init phase kubelet-start", &[]),
     (WANTS_API_SERVER, &[]),
@@ -21,49 +21,79 @@ const INIT: &[Run] = &[
     ("init phase kubelet-finalize all", &[]),
     ("init phase addon all", &[]),
 ];
-/// `kubeadm join` on a control plane, where it has the phase `etcd-join`.
-const JOIN: &[Run] = &[
-    ("join phase preflight", &[]),
-    ("join phase control-plane-prepare all", &[]),
-    ("join phase kubelet-start", &[]),
-    ("join phase etcd-join", &[]),
-    ("join phase kubelet-wait-bootstrap", &[]),
-    ("join phase control-plane-join all", &[]),
-];
-/// The same before 1.33.
-const JOIN_BEFORE: &[Run] = &[JOIN[0], JOIN[1], JOIN[2], JOIN[5]];
-/// `kubeadm join` on a worker.
-const JOIN_WORKER: &[Run] = &[JOIN[0], JOIN[2]];
-/// The first phase of `kubeadm init` that needs the API server.
-pub const WANTS_API_SERVER: &str = "init phase upload-config all";
-const UPLOAD_CERTS: Run = ("init phase upload-certs", &["--upload-certs"]);
 
-/// The commands of `kubeadm init`; `local`: kubeadm runs etcd.
-pub fn init(phases: bool, upload: bool, local: bool) -> Vec<Run> {
-    match (phases, upload) {
-        (false, true) => vec![("init", &["--upload-certs"])],
-        (false, false) => vec![("init", &[])],
-        (true, _) => {
-            let wanted = |run: &&Run| {
-                (upload || **run != UPLOAD_CERTS) && (local || run.0 != "init phase etcd local")
-            };
-            INIT.iter().filter(wanted).copied().collect()
-        }
+const CONTROL_PLANE_JOIN_PHASES: &[Invocation] = &[
+    JOIN_PREFLIGHT,
+    CONTROL_PLANE_PREPARE,
+    JOIN_KUBELET_START,
+    ETCD_JOIN,
+    ("join phase kubelet-wait-bootstrap", &[]),
+    CONTROL_PLANE_JOIN,
+];
+
+const CONTROL_PLANE_JOIN_PHASES_BEFORE_1_33: &[Invocation] = &[
+    JOIN_PREFLIGHT,
+    CONTROL_PLANE_PREPARE,
+    JOIN_KUBELET_START,
+    CONTROL_PLANE_JOIN,
+];
+
+const WORKER_JOIN_PHASES: &[Invocation] = &[JOIN_PREFLIGHT, JOIN_KUBELET_START];
+
+/// The first phase of `kubeadm init` that needs the API server.
+// RENAME: FIRST_PHASE_WITH_API_SERVER
+pub const WANTS_API_SERVER: &str = "init phase upload-config all";
+const UPLOAD_CERTS: Invocation = ("init phase upload-certs", &["--upload-certs"]);
+const INIT_ETCD: Invocation = ("init phase etcd local", &[]);
+const JOIN_PREFLIGHT: Invocation = ("join phase preflight", &[]);
+const CONTROL_PLANE_PREPARE: Invocation = ("join phase control-plane-prepare all", &[]);
+const JOIN_KUBELET_START: Invocation = ("join phase kubelet-start", &[]);
+const ETCD_JOIN: Invocation = ("join phase etcd-join", &[]);
+const CONTROL_PLANE_JOIN: Invocation = ("join phase control-plane-join all", &[]);
+
+// RENAME: init_commands
+pub fn init(in_phases: bool, upload_certs: bool, stacked_etcd: bool) -> Vec<Invocation> {
+    if !in_phases {
+        let flags: &[&str] = if upload_certs {
+            &["--upload-certs"]
+        } else {
+            &[]
+        };
+        return vec![("init", flags)];
     }
+
+    let mut phases = INIT_PHASES.to_vec();
+    if !upload_certs {
+        phases.retain(|phase| *phase != UPLOAD_CERTS);
+    }
+    if !stacked_etcd {
+        phases.retain(|phase| *phase != INIT_ETCD);
+    }
+    phases
 }
 
-/// The commands of `kubeadm join`.
-pub fn join(phases: bool, control_plane: bool, policy: &Policy, local: bool) -> Vec<Run> {
-    let all = match (phases, control_plane) {
-        (false, _) => return vec![("join", &[])],
-        (true, false) => JOIN_WORKER,
-        (true, true) if policy.stages().is_ok() => JOIN,
-        (true, true) => JOIN_BEFORE,
-    };
-    all.iter()
-        .filter(|run| local || run.0 != "join phase etcd-join")
-        .copied()
-        .collect()
+// RENAME: join_commands
+pub fn join(
+    in_phases: bool,
+    is_control_plane: bool,
+    policy: &Policy,
+    stacked_etcd: bool,
+) -> Vec<Invocation> {
+    if !in_phases {
+        return vec![("join", &[])];
+    }
+    if !is_control_plane {
+        return WORKER_JOIN_PHASES.to_vec();
+    }
+    if !policy.has_etcd_join_phase() {
+        return CONTROL_PLANE_JOIN_PHASES_BEFORE_1_33.to_vec();
+    }
+
+    let mut phases = CONTROL_PLANE_JOIN_PHASES.to_vec();
+    if !stacked_etcd {
+        phases.retain(|phase| *phase != ETCD_JOIN);
+    }
+    phases
 }
 
 #[cfg(test)]
@@ -78,15 +108,11 @@ mod tests {
         assert_eq!(join(true, true, &new, true).len(), 6);
         assert_eq!(join(true, true, &new, false).len(), 5);
         assert_eq!(join(true, true, &old, true).len(), 4);
-        assert_eq!(join(true, false, &new, true), JOIN_WORKER);
+        assert_eq!(join(true, false, &new, true), WORKER_JOIN_PHASES);
+
         assert_eq!(init(false, true, true), [("init", &["--upload-certs"][..])]);
-        assert_eq!(
-            (
-                init(true, true, true).len(),
-                init(true, false, true).len(),
-                init(true, false, false).len()
-            ),
-            (12, 11, 10)
-        );
+        assert_eq!(init(true, true, true).len(), 12);
+        assert_eq!(init(true, false, true).len(), 11);
+        assert_eq!(init(true, false, false).len(), 10);
     }
 }

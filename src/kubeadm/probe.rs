@@ -6,24 +6,25 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio_util::sync::CancellationToken;
 
+use super::predict::{
+    Advice, ControlPlaneProbe, MemberReply, Prediction, Situation, UnknownLearnerLimit, advise,
+};
 use crate::cluster::node::{Node, Role};
 use crate::cluster::observe::Observer;
 use crate::cluster::{Absent, member_list};
 use crate::event::upstream::etcd::MAX_LEARNERS;
 use crate::event::{EtcdSample, Limits, Member};
-use crate::kubeadm::predict::{Advice, Asked, Prediction, Reply, Situation, advise};
 use crate::state::ClusterState;
 use crate::sys::clock::{Stamp, human};
 use crate::sys::wait::{Patience, extended, last_seen};
 
-/// Timeout of one question.
-const ASK: Duration = Duration::from_secs(3);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Samples come at least once a second; an older one may be out of date.
-const STALE: Duration = Duration::from_secs(3);
-const GLANCE: Duration = Duration::from_millis(50);
+const MAX_SAMPLE_AGE: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Prints etcd's command line, one word a line, whether kubeadm runs, and kubeadm's version.
-const FACTS: &str = r#"for process in /proc/[0-9]*; do
+const NODE_FACTS_SCRIPT: &str = r#"for process in /proc/[0-9]*; do
   read -r name < "$process/comm" || continue
   case $name in
     etcd) tr '\0' '\n' < "$process/cmdline" | sed 's/^/etcd /' ;;
@@ -33,198 +34,254 @@ done 2>/dev/null
 echo "version $(kubeadm version -o short)""#;
 
 /// May the next control plane join now? `absent`: control planes whose containers do not run.
+// RENAME: advise_now
 pub async fn advice(nodes: &[Arc<Node>], absent: &[Absent], observer: &Observer) -> Advice {
-    advise(&seen(nodes, absent, observer).await)
+    let situation = probe_cluster(nodes, absent, observer).await;
+    advise(&situation)
 }
 
-/// How will the joins of these nodes end, in parallel or one after the other? Changes that were made just now are in the next samples.
+/// How will the joins of these nodes end, in parallel or one after the other?
 ///
 /// # Errors
 /// Why that cannot be predicted.
+// RENAME: predict_now
 pub async fn predict(
     nodes: &[Arc<Node>],
     absent: &[Absent],
     observer: &Observer,
     joining: Vec<String>,
-    at_once: bool,
-    limits: Limits,
+    in_parallel: bool,
+    timeouts: Limits,
 ) -> Result<Prediction, String> {
-    let (now, patience) = (
-        Stamp::now(),
-        Patience {
-            limit: STALE,
-            every: GLANCE,
-            stop: CancellationToken::new(),
-        },
-    );
-    let is_new = |record: &ClusterState| {
-        nodes.iter().all(|node| {
-            record
-                .last(&node.name)
-                .is_none_or(|sample| sample.seen > now)
-        })
+    wait_for_fresh_samples(nodes, observer).await;
+
+    let situation = probe_cluster(nodes, absent, observer).await;
+    situation
+        .predict(joining, in_parallel, timeouts)
+        .map_err(|error| error.to_string())
+}
+
+/// Changes that were made just now are only in the next samples. A node without a new sample counts as one that could not be asked.
+async fn wait_for_fresh_samples(nodes: &[Arc<Node>], observer: &Observer) {
+    let began = Stamp::now();
+    let patience = Patience {
+        limit: MAX_SAMPLE_AGE,
+        every: POLL_INTERVAL,
+        stop: CancellationToken::new(),
     };
-    // a node without a new sample is one that could not be asked
-    last_seen(&patience, async || observer.look(is_new), |all| *all).await;
-    seen(nodes, absent, observer)
-        .await
-        .predict(joining, at_once, limits)
+
+    last_seen(
+        &patience,
+        async || observer.look(|state| are_samples_newer(state, nodes, began)),
+        |are_fresh| *are_fresh,
+    )
+    .await;
+}
+
+/// Nodes without any sample do not count.
+fn are_samples_newer(state: &ClusterState, nodes: &[Arc<Node>], time: Stamp) -> bool {
+    nodes
+        .iter()
+        .filter_map(|node| state.last(&node.name))
+        .all(|sample| sample.seen > time)
 }
 
 /// What a join would meet.
-async fn seen(nodes: &[Arc<Node>], absent: &[Absent], observer: &Observer) -> Situation {
-    let control_planes: Vec<&Arc<Node>> = nodes
+async fn probe_cluster(nodes: &[Arc<Node>], absent: &[Absent], observer: &Observer) -> Situation {
+    let control_planes: Vec<&Node> = nodes
         .iter()
+        .map(Arc::as_ref)
         .filter(|node| node.role == Role::ControlPlane)
         .collect();
-    let (settled, facts) = tokio::join!(
-        settled(&control_planes),
-        join_all(control_planes.iter().map(|node| facts(node)))
-    );
-    observer.look(|record| {
-        situation(
-            record,
-            Stamp::now(),
-            &control_planes,
-            absent,
-            settled,
-            &facts,
-        )
-    })
-}
 
-/// What one node reports.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Facts {
-    max_learners: Result<usize, String>,
-    kubeadm_runs: bool,
-    kubeadm: Option<String>,
-}
+    let queries = join_all(control_planes.iter().map(|node| QueriedNode::query(node)));
+    let (member_list, queried) = tokio::join!(read_member_list(&control_planes), queries);
 
-async fn facts(node: &Node) -> Facts {
-    match node.script(FACTS, &[], ASK).await {
-        Ok(said) => read(&said),
-        Err(e) => Facts {
-            max_learners: Err(e.to_string()),
-            kubeadm_runs: false,
-            kubeadm: None,
-        },
-    }
-}
-
-fn read(said: &str) -> Facts {
-    let words: Vec<&str> = said
-        .lines()
-        .filter_map(|line| line.strip_prefix("etcd "))
-        .collect();
-    let flag = words.iter().enumerate().find_map(|(at, word)| {
-        let rest = word.trim_start_matches('-').strip_prefix("max-learners")?;
-        rest.strip_prefix('=')
-            .or_else(|| words.get(at + 1).copied())
-    });
-    let max_learners = match flag {
-        _ if words.is_empty() => Err("no etcd runs there".to_owned()),
-        None => Ok(MAX_LEARNERS),
-        Some(number) => number
-            .parse()
-            .map_err(|_| format!("--max-learners is {number:?}")),
-    };
-    Facts {
-        max_learners,
-        kubeadm_runs: said.lines().any(|line| line == "kubeadm"),
-        kubeadm: said
-            .lines()
-            .find_map(|line| line.strip_prefix("version "))
-            .map(str::to_owned)
-            .filter(|version| !version.is_empty()),
-    }
+    observer.look(|state| build_situation(state, &queried, absent, member_list))
 }
 
 /// The member list of the first member that has a quorum.
-async fn settled(nodes: &[&Arc<Node>]) -> Result<Vec<Member>, String> {
-    let mut why = Vec::new();
-    for answer in join_all(nodes.iter().map(|node| member_list(node, ASK))).await {
-        match answer {
+async fn read_member_list(nodes: &[&Node]) -> Result<Vec<Member>, String> {
+    if nodes.is_empty() {
+        return Err("there is no control plane".into());
+    }
+
+    let mut errors = Vec::new();
+    for result in join_all(nodes.iter().map(|node| member_list(node, QUERY_TIMEOUT))).await {
+        match result {
             Ok(members) => return Ok(members),
-            Err(said) => why.push(said),
+            Err(error) => errors.push(error),
         }
     }
-    Err(if why.is_empty() {
-        "there is no control plane".into()
-    } else {
-        why.join("; ")
-    })
+    Err(errors.join("; "))
 }
 
-fn situation(
-    record: &ClusterState,
-    now: Stamp,
-    nodes: &[&Arc<Node>],
+fn build_situation(
+    state: &ClusterState,
+    queried: &[QueriedNode<'_>],
     absent: &[Absent],
-    settled: Result<Vec<Member>, String>,
-    facts: &[Facts],
+    member_list: Result<Vec<Member>, String>,
 ) -> Situation {
-    let asked = nodes.iter().zip(facts).map(|(node, facts)| Asked {
-        node: node.name.clone(),
-        address: node.address.to_string(),
-        reply: reply(record.last(&node.name), record.lost(&node.name), now),
-        max_learners: facts.max_learners.clone(),
-        kubeadm_runs: facts.kubeadm_runs,
-        last: record.last_status(&node.name).cloned(),
-        held: record
-            .last(&node.name)
-            .and_then(|sample| record.held(sample.status.as_ref()?.id))
-            .cloned(),
-        lacks_peer_metric: record
-            .nodes
-            .get(&node.name)
-            .and_then(|node| node.metrics.as_ref())
-            .is_some_and(|(_, last)| last.lacks_active_peers),
-    });
-    let down = absent.iter().map(|node| Asked {
-        node: node.name.clone(),
-        address: String::new(),
-        reply: Reply::Silent(format!("its container is {}", node.state)),
-        max_learners: Err(format!("its container is {}", node.state)),
-        kubeadm_runs: false,
-        last: None,
-        held: None,
-        lacks_peer_metric: false,
-    });
-    let list = settled
-        .as_ref()
-        .ok()
-        .or_else(|| record.newest_list())
-        .cloned()
-        .unwrap_or_default();
-    let all: Vec<Asked> = asked.chain(down).collect();
-    // the next node to join has no member yet, if there is such a node: its kubeadm counts
-    let stranger = nodes.iter().position(|node| {
-        !Member::of_node(&list, &node.name, node.address).is_some_and(Member::started)
-    });
-    let kubeadm = stranger
-        .and_then(|at| facts.get(at)?.kubeadm.clone())
-        .or_else(|| facts.iter().find_map(|facts| facts.kubeadm.clone()));
+    let now = Stamp::now();
+    let members = match &member_list {
+        Ok(members) => members.clone(),
+        Err(_) => state.newest_list().cloned().unwrap_or_default(),
+    };
+
+    let mut nodes: Vec<ControlPlaneProbe> = queried
+        .iter()
+        .map(|node| node.to_probe(state, now))
+        .collect();
+    nodes.extend(absent.iter().map(absent_node_probe));
+
     Situation {
-        kubeadm: kubeadm.unwrap_or_default(),
-        list,
-        settled: settled.map(drop),
-        nodes: all,
+        kubeadm: joining_kubeadm_version(queried, &members).unwrap_or_default(),
+        members,
+        member_list_error: member_list.err(),
+        nodes,
         now,
     }
 }
 
-fn reply(sample: Option<&EtcdSample>, lost: Option<&str>, now: Stamp) -> Reply {
-    let Some(sample) = sample.filter(|_| lost.is_none()) else {
-        return Reply::Unseen(lost.unwrap_or("there is no sample yet").to_owned());
+/// That of the next node to join, which is the first one without a started member; or else that of any node.
+fn joining_kubeadm_version(queried: &[QueriedNode<'_>], members: &[Member]) -> Option<String> {
+    let next_to_join = queried
+        .iter()
+        .find(|queried| !has_started_member(queried.node, members));
+
+    next_to_join
+        .into_iter()
+        .chain(queried)
+        .find_map(|queried| queried.facts.kubeadm_version.clone())
+}
+
+fn has_started_member(node: &Node, members: &[Member]) -> bool {
+    Member::of_node(members, &node.name, node.address).is_some_and(Member::started)
+}
+
+fn absent_node_probe(node: &Absent) -> ControlPlaneProbe {
+    let reason = UnknownLearnerLimit::ContainerNotRunning {
+        state: node.state.clone(),
     };
-    let age = now.since(sample.seen);
-    match &sample.status {
-        _ if age > extended(STALE) => {
-            Reply::Unseen(format!("there was no sample for {}", human(age)))
+
+    ControlPlaneProbe {
+        name: node.name.clone(),
+        address: None,
+        reply: MemberReply::NoAnswer(reason.to_string()),
+        max_learners: Err(reason),
+        kubeadm_runs: false,
+        last_status: None,
+        connections: None,
+        lacks_peer_metric: false,
+    }
+}
+
+struct QueriedNode<'a> {
+    node: &'a Node,
+    facts: NodeFacts,
+}
+
+impl<'a> QueriedNode<'a> {
+    async fn query(node: &'a Node) -> Self {
+        let facts = match node.script(NODE_FACTS_SCRIPT, &[], QUERY_TIMEOUT).await {
+            Ok(output) => NodeFacts::parse(&output),
+            Err(error) => NodeFacts {
+                max_learners: Err(UnknownLearnerLimit::QueryFailed(error.to_string())),
+                kubeadm_runs: false,
+                kubeadm_version: None,
+            },
+        };
+        Self { node, facts }
+    }
+
+    /// Adds what the samples of its member show.
+    fn to_probe(&self, state: &ClusterState, now: Stamp) -> ControlPlaneProbe {
+        let name = &self.node.name;
+        let sample = state.last(name);
+        let status = sample.and_then(|sample| sample.status.as_ref());
+        let metrics = state.nodes.get(name).and_then(|node| node.metrics.as_ref());
+
+        ControlPlaneProbe {
+            name: name.clone(),
+            address: Some(self.node.address),
+            reply: member_reply(sample, state.lost(name), now),
+            max_learners: self.facts.max_learners.clone(),
+            kubeadm_runs: self.facts.kubeadm_runs,
+            last_status: state.last_status(name).cloned(),
+            connections: status.and_then(|status| state.held(status.id)).cloned(),
+            lacks_peer_metric: metrics.is_some_and(|(_, metrics)| metrics.lacks_active_peers),
         }
-        Some(status) => Reply::Status(Box::new(status.clone())),
-        None => Reply::Silent(sample.error.clone().unwrap_or_default()),
+    }
+}
+
+/// The output of [`NODE_FACTS_SCRIPT`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct NodeFacts {
+    max_learners: Result<usize, UnknownLearnerLimit>,
+    kubeadm_runs: bool,
+    kubeadm_version: Option<String>,
+}
+
+impl NodeFacts {
+    fn parse(output: &str) -> Self {
+        let etcd_argv: Vec<&str> = output
+            .lines()
+            .filter_map(|line| line.strip_prefix("etcd "))
+            .collect();
+        let version = output
+            .lines()
+            .find_map(|line| line.strip_prefix("version "));
+
+        Self {
+            max_learners: parse_max_learners(&etcd_argv),
+            kubeadm_runs: output.lines().any(|line| line == "kubeadm"),
+            kubeadm_version: version
+                .filter(|version| !version.is_empty())
+                .map(str::to_owned),
+        }
+    }
+}
+
+fn parse_max_learners(etcd_argv: &[&str]) -> Result<usize, UnknownLearnerLimit> {
+    if etcd_argv.is_empty() {
+        return Err(UnknownLearnerLimit::NoEtcd);
+    }
+
+    match find_flag_value(etcd_argv, "max-learners") {
+        Some(value) => value
+            .parse()
+            .map_err(|_| UnknownLearnerLimit::InvalidFlag(value.to_owned())),
+        None => Ok(MAX_LEARNERS),
+    }
+}
+
+/// The value in `--NAME=VALUE` or `--NAME VALUE`.
+fn find_flag_value<'a>(argv: &[&'a str], name: &str) -> Option<&'a str> {
+    argv.iter().enumerate().find_map(|(index, arg)| {
+        let after_name = arg.trim_start_matches('-').strip_prefix(name)?;
+        after_name
+            .strip_prefix('=')
+            .or_else(|| argv.get(index + 1).copied())
+    })
+}
+
+/// What a member answers now, by its last sample. `agent_error`: why the node's agent was lost, if it was.
+fn member_reply(sample: Option<&EtcdSample>, agent_error: Option<&str>, now: Stamp) -> MemberReply {
+    if let Some(error) = agent_error {
+        return MemberReply::NotAsked(error.to_owned());
+    }
+    let Some(sample) = sample else {
+        return MemberReply::NotAsked("there is no sample yet".to_owned());
+    };
+
+    let age = now.since(sample.seen);
+    if age > extended(MAX_SAMPLE_AGE) {
+        return MemberReply::NotAsked(format!("there was no sample for {}", human(age)));
+    }
+
+    match &sample.status {
+        Some(status) => MemberReply::Status(Box::new(status.clone())),
+        None => MemberReply::NoAnswer(sample.error.clone().unwrap_or_default()),
     }
 }
 
@@ -236,115 +293,131 @@ mod tests {
 
     #[test]
     fn a_nodes_answer_is_read() {
-        let line = "etcd etcd\netcd --name=cp-1\netcd --max-learners=3\nversion v1.36.3\n";
         assert_eq!(
-            read(line),
-            Facts {
+            NodeFacts::parse(
+                "etcd etcd\netcd --name=cp-1\netcd --max-learners=3\nversion v1.36.3\n"
+            ),
+            NodeFacts {
                 max_learners: Ok(3),
                 kubeadm_runs: false,
-                kubeadm: Some("v1.36.3".into())
+                kubeadm_version: Some("v1.36.3".into())
             }
         );
-        let apart = read("kubeadm\netcd etcd\netcd --max-learners\netcd 2\nversion \n");
         assert_eq!(
-            apart,
-            Facts {
+            NodeFacts::parse("kubeadm\netcd etcd\netcd --max-learners\netcd 2\nversion \n"),
+            NodeFacts {
                 max_learners: Ok(2),
                 kubeadm_runs: true,
-                kubeadm: None
+                kubeadm_version: None
             }
         );
-        assert_eq!(read("etcd etcd\n").max_learners, Ok(1));
-        assert_eq!(read("").max_learners, Err("no etcd runs there".into()));
-        assert!(read("etcd --max-learners=many\n").max_learners.is_err());
+
+        assert_eq!(NodeFacts::parse("etcd etcd\n").max_learners, Ok(1));
+        assert_eq!(
+            NodeFacts::parse("").max_learners,
+            Err(UnknownLearnerLimit::NoEtcd)
+        );
+        assert!(
+            NodeFacts::parse("etcd --max-learners=many\n")
+                .max_learners
+                .is_err()
+        );
     }
 
-    fn at(s: u64) -> Stamp {
+    fn second(seconds: u64) -> Stamp {
         Stamp {
-            mono: s * 1_000_000_000,
+            mono: seconds * 1_000_000_000,
             wall: jiff::Timestamp::UNIX_EPOCH,
         }
     }
 
-    fn sample(s: u64, id: Option<u64>) -> EtcdSample {
-        let status = id.map(|id| MemberStatus {
-            id: MemberId(id),
-            ..MemberStatus::default()
-        });
-        let error = status.is_none().then(|| "refused".to_owned());
+    fn refused_sample(seconds: u64) -> EtcdSample {
         EtcdSample {
-            seen: at(s),
+            seen: second(seconds),
             members: None,
-            status,
-            error,
+            status: None,
+            error: Some("refused".to_owned()),
             gap_ms: None,
             looks: 1,
             missed: 0,
         }
     }
 
-    #[test]
-    fn an_old_sample_or_a_lost_agent_says_nothing_of_now() {
-        let (up, down) = (sample(10, Some(1)), sample(10, None));
-        assert!(matches!(reply(Some(&up), None, at(12)), Reply::Status(_)));
-        assert_eq!(
-            reply(Some(&down), None, at(12)),
-            Reply::Silent("refused".into())
-        );
-        assert_eq!(
-            reply(Some(&up), None, at(20)),
-            Reply::Unseen("there was no sample for 10.0s".into())
-        );
-        assert_eq!(
-            reply(Some(&up), Some("lost"), at(10)),
-            Reply::Unseen("lost".into())
-        );
-        assert!(matches!(reply(None, None, at(10)), Reply::Unseen(_)));
+    /// A sample of member 1.
+    fn answered_sample(seconds: u64) -> EtcdSample {
+        let status = MemberStatus {
+            id: MemberId(1),
+            ..MemberStatus::default()
+        };
+        EtcdSample {
+            status: Some(status),
+            error: None,
+            ..refused_sample(seconds)
+        }
     }
 
     #[test]
-    fn connections_count_since_they_were_seen_and_start_again_after_silence() {
-        let mut record = ClusterState::default();
-        let see = |record: &mut ClusterState, s, peers: &[u64]| {
-            let metrics = EtcdMetrics {
-                active_peers: peers.iter().map(|id| MemberId(*id)).collect(),
-                ..EtcdMetrics::default()
-            };
-            record.metrics(s, "cp-1", at(s), &metrics);
+    fn an_old_sample_or_a_lost_agent_says_nothing_of_now() {
+        let answered = answered_sample(10);
+        let refused = refused_sample(10);
+
+        assert!(matches!(
+            member_reply(Some(&answered), None, second(12)),
+            MemberReply::Status(_)
+        ));
+        assert_eq!(
+            member_reply(Some(&refused), None, second(12)),
+            MemberReply::NoAnswer("refused".into())
+        );
+        assert_eq!(
+            member_reply(Some(&answered), None, second(20)),
+            MemberReply::NotAsked("there was no sample for 10.0s".into())
+        );
+        assert_eq!(
+            member_reply(Some(&answered), Some("lost"), second(10)),
+            MemberReply::NotAsked("lost".into())
+        );
+        assert!(matches!(
+            member_reply(None, None, second(10)),
+            MemberReply::NotAsked(_)
+        ));
+    }
+
+    fn report_peers(state: &mut ClusterState, seconds: u64, peers: &[u64]) {
+        let metrics = EtcdMetrics {
+            active_peers: peers.iter().copied().map(MemberId).collect(),
+            ..EtcdMetrics::default()
         };
-        record.sample(1, "cp-1", &sample(1, Some(1)));
-        assert_eq!(record.held(MemberId(1)), None, "its metrics were not read");
-        see(&mut record, 2, &[2]);
-        see(&mut record, 5, &[2, 3]);
-        let since = |record: &ClusterState, peer| {
-            record
-                .held(MemberId(1))
-                .and_then(|held| held.get(&MemberId(peer)).copied())
-        };
-        assert_eq!(
-            since(&record, 2),
-            Some(Since {
-                at: at(2),
-                begin_seen: false
-            })
-        );
-        assert_eq!(
-            since(&record, 3),
-            Some(Since {
-                at: at(5),
-                begin_seen: true
-            })
-        );
-        see(&mut record, 10, &[3]);
-        see(&mut record, 11, &[2, 3]);
-        assert_eq!(
-            since(&record, 2),
-            Some(Since {
-                at: at(11),
-                begin_seen: true
-            })
-        );
-        record.sample(12, "cp-1", &sample(12, None));
-        assert_eq!(record.held(MemberId(1)), None);
+        state.metrics(seconds, "cp-1", second(seconds), &metrics);
+    }
+
+    fn connected_since(state: &ClusterState, peer: u64) -> Option<Since> {
+        state.held(MemberId(1))?.get(&MemberId(peer)).copied()
+    }
+
+    fn since(seconds: u64, begin_seen: bool) -> Since {
+        Since {
+            at: second(seconds),
+            begin_seen,
+        }
+    }
+
+    #[test]
+    fn connections_count_since_they_were_reported_and_start_again_after_silence() {
+        let mut state = ClusterState::default();
+        state.sample(1, "cp-1", &answered_sample(1));
+        assert_eq!(state.held(MemberId(1)), None, "its metrics were not read");
+
+        report_peers(&mut state, 2, &[2]);
+        report_peers(&mut state, 5, &[2, 3]);
+        assert_eq!(connected_since(&state, 2), Some(since(2, false)));
+        assert_eq!(connected_since(&state, 3), Some(since(5, true)));
+
+        report_peers(&mut state, 10, &[3]);
+        report_peers(&mut state, 11, &[2, 3]);
+        assert_eq!(connected_since(&state, 2), Some(since(11, true)));
+
+        state.sample(12, "cp-1", &refused_sample(12));
+        assert_eq!(state.held(MemberId(1)), None);
     }
 }

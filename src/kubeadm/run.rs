@@ -8,49 +8,39 @@ use crate::cluster::node::{Node, NodeError, path};
 use crate::event::Event;
 use crate::event::upstream::kubeadm;
 use crate::state::Bus;
+use crate::sys::clock::Stamp;
 use crate::sys::redact::Redactor;
 use crate::sys::stop::Stop;
 
-/// How many lines are kept to find the error.
-const KEPT: usize = 400;
+/// How many of the last lines are searched for the error.
+const MAX_RECENT_LINES: usize = 400;
 /// The pieces of a line are joined until it has this many bytes.
-const LONGEST_LINE: usize = 256 << 10;
+const MAX_LINE_BYTES: usize = 256 << 10;
 
 /// Ended by a signal that joinder did not send.
-const KILLED: &str = "it was killed";
+const KILLED_MESSAGE: &str = "it was killed";
 
 /// Why a kubeadm command did not succeed.
 #[derive(Debug, Error)]
 pub enum KubeadmError {
-    /// kubeadm failed.
     #[error("kubeadm {command} failed on {node} {}: {error}", kubeadm::in_phase(.phase.as_deref()))]
     Failed {
         /// `init`, `join`.
         command: String,
-        /// The node.
         node: String,
         /// The phase that its error names, or else the last one that it announced.
         phase: Option<String>,
         /// Its own error, or its exit code.
         error: String,
     },
-    /// It was stopped.
     #[error("kubeadm {command} on {node} was stopped")]
-    Stopped {
-        /// `init`, `join`.
-        command: String,
-        /// The node.
-        node: String,
-    },
-    /// The node could not be reached.
+    Stopped { command: String, node: String },
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// Its configuration could not be written.
     #[error("cannot write kubeadm's configuration for {node}: {why}")]
     Config {
-        /// The node.
         node: String,
-        /// Why.
+        // RENAME: reason
         why: String,
     },
 }
@@ -60,10 +50,12 @@ pub struct Kubeadm {
     /// Receives lines and phases.
     pub events: Bus,
     /// Removes secrets from each line.
+    // RENAME: redactor
     pub redact: Redactor,
     /// A soft stop ends the command in the node.
     pub stop: Stop,
     /// kubeadm's `--v`.
+    // RENAME: log_level
     pub level: u8,
 }
 
@@ -72,6 +64,7 @@ impl Kubeadm {
     ///
     /// # Errors
     /// [`KubeadmError`]; [`KubeadmError::Failed`] has kubeadm's own error.
+    // RENAME: run_with_config
     pub async fn run(
         &self,
         node: &Node,
@@ -81,9 +74,9 @@ impl Kubeadm {
     ) -> Result<(), KubeadmError> {
         node.write(path::KUBEADM_CONFIG, 0o600, config.as_bytes())
             .await?;
-        let mut all = vec!["--config", path::KUBEADM_CONFIG];
-        all.extend(args);
-        self.plain(node, command, &all).await
+
+        let args = [&["--config", path::KUBEADM_CONFIG], args].concat();
+        self.plain(node, command, &args).await
     }
 
     /// Runs `kubeadm reset`, which takes the node's member out of etcd.
@@ -91,90 +84,88 @@ impl Kubeadm {
     /// # Errors
     /// As [`Kubeadm::run`]. If the member could not be removed, kubeadm only warns.
     pub async fn reset(&self, node: &Node) -> Result<(), KubeadmError> {
-        self.plain(node, "reset", &["--force", "--cri-socket", path::CRI])
-            .await
+        self.plain(
+            node,
+            "reset",
+            &["--force", "--cri-socket", path::CRI_ENDPOINT],
+        )
+        .await
     }
 
-    /// The same without a configuration.
+    /// Runs `kubeadm COMMAND ARGS`.
     ///
     /// # Errors
     /// As [`Kubeadm::run`].
+    // RENAME: run_without_config
     pub async fn plain(
         &self,
         node: &Node,
         command: &str,
         args: &[&str],
     ) -> Result<(), KubeadmError> {
-        let argv = std::iter::once("kubeadm")
-            .chain(command.split(' '))
-            .chain(args.iter().copied());
-        let argv: Vec<String> = argv
-            .map(str::to_owned)
-            .chain([format!("--v={}", self.level)])
-            .collect();
+        let argv = self.command_line(command, args);
         self.events.publish(Event::KubeadmStarted {
             node: node.name.clone(),
             argv: argv.clone(),
         });
+
         let began = Instant::now();
-        let mut follow = Follow::default();
-        let end = self.follow(node, argv, &mut follow).await;
-        let code = match &end {
-            Ok(End::Exited(code)) => *code,
-            _ => None,
-        };
-        let error = kubeadm::error(&follow.lines).filter(|_| code != Some(0));
-        let phase = error
-            .as_deref()
-            .and_then(kubeadm::failed_phase)
-            .map(str::to_owned)
-            .or(follow.phase);
+        let mut transcript = Transcript::default();
+        let result = self.follow_process(node, argv, &mut transcript).await;
+
+        let exit = result.as_ref().ok().copied();
+        let error = transcript.find_error(exit);
+        let phase = transcript.final_phase(error.as_deref());
         self.events.publish(Event::KubeadmFinished {
             node: node.name.clone(),
-            code,
+            code: exit.and_then(Exit::code),
             phase: phase.clone(),
-            error: match &end {
-                Ok(End::Exited(None)) => error.clone().or_else(|| Some(KILLED.to_owned())),
-                _ => error.clone(),
-            },
+            error: error.clone(),
             took: began.elapsed(),
         });
-        let (command, node) = (command.to_owned(), node.name.clone());
-        match end? {
-            End::Exited(Some(0)) => Ok(()),
-            End::Stopped => Err(KubeadmError::Stopped { command, node }),
-            End::Exited(code) => {
-                let exit = code.map_or_else(
-                    || KILLED.to_owned(),
-                    |c| {
-                        format!(
-                            "exit code {c}, last line: {}",
-                            follow.lines.last().map_or("", |(_, line)| line)
-                        )
-                    },
-                );
-                Err(KubeadmError::Failed {
-                    command,
-                    node,
-                    phase,
-                    error: error.unwrap_or(exit),
-                })
+
+        let error = match result? {
+            Exit::Code(0) => return Ok(()),
+            Exit::Stopped => {
+                return Err(KubeadmError::Stopped {
+                    command: command.to_owned(),
+                    node: node.name.clone(),
+                });
             }
-        }
+            Exit::Code(code) => error.unwrap_or_else(|| {
+                format!("exit code {code}, last line: {}", transcript.last_line())
+            }),
+            Exit::Killed => error.unwrap_or_else(|| KILLED_MESSAGE.to_owned()),
+        };
+        Err(KubeadmError::Failed {
+            command: command.to_owned(),
+            node: node.name.clone(),
+            phase,
+            error,
+        })
     }
 
-    async fn follow(
+    fn command_line(&self, command: &str, args: &[&str]) -> Vec<String> {
+        let verbosity = format!("--v={}", self.level);
+
+        let mut argv = vec!["kubeadm"];
+        argv.extend(command.split(' '));
+        argv.extend(args);
+        argv.push(&verbosity);
+        argv.into_iter().map(str::to_owned).collect()
+    }
+
+    /// Starts kubeadm, and publishes its lines and phases until it ends.
+    async fn follow_process(
         &self,
         node: &Node,
         argv: Vec<String>,
-        follow: &mut Follow,
-    ) -> Result<End, NodeError> {
+        transcript: &mut Transcript,
+    ) -> Result<Exit, NodeError> {
         let mut process = node.agent().run(argv);
-        let mut redact = self.redact.lines_to_judge();
-        loop {
-            let Some(output) = process.next_or_stop(&self.stop).await else {
-                return Ok(End::Stopped);
-            };
+        let mut redactor = self.redact.lines_to_judge();
+
+        while let Some(output) = process.next_or_stop(&self.stop).await {
             match output? {
                 Output::Line {
                     pipe,
@@ -182,58 +173,118 @@ impl Kubeadm {
                     text,
                     more,
                 } => {
-                    let line = redact.piece(&text, more);
+                    let line = redactor.piece(&text, more);
                     // the raw line: the text that replaces a secret looks like a phase
-                    if let Some(phase) =
-                        kubeadm::phase(&text).filter(|p| follow.phase.as_deref() != Some(p))
-                    {
-                        follow.phase = Some(phase.to_owned());
-                        self.events.publish(Event::KubeadmPhase {
-                            node: node.name.clone(),
-                            seen,
-                            phase: phase.to_owned(),
-                        });
-                    }
+                    self.publish_new_phase(node, &text, seen, transcript);
                     self.events.publish(Event::KubeadmLine {
                         node: node.name.clone(),
                         seen,
                         line: line.clone(),
                     });
-                    follow.keep(pipe, line, more);
+                    transcript.append(pipe, line, more);
                 }
-                Output::Exited { .. } if process.is_stopped() => return Ok(End::Stopped),
-                Output::Exited { code, .. } => return Ok(End::Exited(code)),
+                Output::Exited { .. } if process.is_stopped() => break,
+                Output::Exited {
+                    code: Some(code), ..
+                } => return Ok(Exit::Code(code)),
+                Output::Exited { code: None, .. } => return Ok(Exit::Killed),
             }
         }
+        Ok(Exit::Stopped)
+    }
+
+    /// Does nothing unless the line announces another phase than the current one.
+    fn publish_new_phase(&self, node: &Node, line: &str, time: Stamp, transcript: &mut Transcript) {
+        let Some(phase) = kubeadm::phase(line) else {
+            return;
+        };
+        if transcript.current_phase.as_deref() == Some(phase) {
+            return;
+        }
+
+        transcript.current_phase = Some(phase.to_owned());
+        self.events.publish(Event::KubeadmPhase {
+            node: node.name.clone(),
+            seen: time,
+            phase: phase.to_owned(),
+        });
     }
 }
 
-#[derive(Default)]
-struct Follow {
-    lines: Vec<(Pipe, String)>,
-    /// The streams whose last line continues in their next piece.
-    unfinished: Vec<Pipe>,
-    phase: Option<String>,
-}
-
-impl Follow {
-    /// Keeps a line, or a piece of a long one.
-    fn keep(&mut self, pipe: Pipe, piece: String, continues: bool) {
-        let is_rest = self.unfinished.contains(&pipe);
-        self.unfinished.retain(|other| *other != pipe);
-        self.unfinished.extend(continues.then_some(pipe));
-
-        match self.lines.iter_mut().rfind(|(other, _)| *other == pipe) {
-            Some((_, line)) if is_rest && line.len() < LONGEST_LINE => line.push_str(&piece),
-            _ => self.lines.push((pipe, piece)),
-        }
-        if self.lines.len() > KEPT {
-            self.lines.remove(0);
-        }
-    }
-}
-
-enum End {
-    Exited(Option<i32>),
+/// How kubeadm's process has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Exit {
+    Code(i32),
+    /// By a signal that joinder did not send.
+    Killed,
+    /// By joinder.
     Stopped,
+}
+
+impl Exit {
+    fn code(self) -> Option<i32> {
+        match self {
+            Self::Code(code) => Some(code),
+            Self::Killed | Self::Stopped => None,
+        }
+    }
+}
+
+/// What is remembered of kubeadm's output, to explain a failure.
+#[derive(Default)]
+struct Transcript {
+    recent_lines: Vec<(Pipe, String)>,
+    /// The streams whose last line continues in their next piece.
+    unfinished_pipes: Vec<Pipe>,
+    current_phase: Option<String>,
+}
+
+impl Transcript {
+    /// Adds a line, or a piece of a long one.
+    fn append(&mut self, pipe: Pipe, piece: String, continues: bool) {
+        let is_continuation = self.unfinished_pipes.contains(&pipe);
+        self.unfinished_pipes.retain(|other| *other != pipe);
+        if continues {
+            self.unfinished_pipes.push(pipe);
+        }
+
+        let previous = self
+            .recent_lines
+            .iter_mut()
+            .rfind(|(other, _)| *other == pipe);
+        match previous {
+            Some((_, line)) if is_continuation && line.len() < MAX_LINE_BYTES => {
+                line.push_str(&piece);
+            }
+            _ => self.recent_lines.push((pipe, piece)),
+        }
+
+        if self.recent_lines.len() > MAX_RECENT_LINES {
+            self.recent_lines.remove(0);
+        }
+    }
+
+    /// kubeadm's error message, or that it was killed. `exit` is `None` if the connection to the node was lost.
+    fn find_error(&self, exit: Option<Exit>) -> Option<String> {
+        if exit == Some(Exit::Code(0)) {
+            return None;
+        }
+
+        match kubeadm::error(&self.recent_lines) {
+            None if exit == Some(Exit::Killed) => Some(KILLED_MESSAGE.to_owned()),
+            error => error,
+        }
+    }
+
+    /// The phase that the error names, or else the last one that kubeadm announced.
+    fn final_phase(&self, error: Option<&str>) -> Option<String> {
+        let failed_phase = error.and_then(kubeadm::failed_phase);
+        failed_phase
+            .or(self.current_phase.as_deref())
+            .map(str::to_owned)
+    }
+
+    fn last_line(&self) -> &str {
+        self.recent_lines.last().map_or("", |(_, line)| line)
+    }
 }

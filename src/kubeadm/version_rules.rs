@@ -1,15 +1,34 @@
 //! What differs between versions of kubeadm. For etcd that is in `upstream/etcd.rs`; `workflow/value/version.rs` compares versions for workflows.
 
 use semver::Version;
+use thiserror::Error;
 
 use crate::event::upstream::etcd;
 
 /// The rules for one version of Kubernetes.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: VersionRules
 pub struct Policy {
     version: Version,
-    /// Is the configuration API v1beta4? Default: if this kubeadm supports it.
-    v1beta4: Option<bool>,
+    /// Default: the newest that this kubeadm knows.
+    chosen_config_api: Option<ConfigApi>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ConfigApi {
+    V1beta3,
+    V1beta4,
+}
+
+/// Why a version of kubeadm's configuration API cannot be used.
+#[derive(Debug, Error)]
+pub(super) enum ConfigApiError {
+    #[error("kubeadm {0} cannot read v1beta3, which was removed in 1.37; use v1beta4")]
+    Removed(Version),
+    #[error("kubeadm {0} does not know v1beta4, which came with 1.31; use v1beta3")]
+    TooNew(Version),
+    #[error("{0:?} is not a version of kubeadm's configuration; use v1beta3 or v1beta4")]
+    Unknown(String),
 }
 
 impl Policy {
@@ -17,64 +36,54 @@ impl Policy {
     ///
     /// # Errors
     /// If that is not a version, or one that is too old.
-    pub fn of(version: &str) -> Result<Self, String> {
-        let version = Version::parse(version.trim().trim_start_matches('v'))
-            .map_err(|e| format!("{version:?} is not a Kubernetes version such as v1.36.3: {e}"))?;
+    // RENAME: for_version
+    pub fn of(text: &str) -> Result<Self, String> {
+        let version = Version::parse(text.trim().trim_start_matches('v')).map_err(|error| {
+            format!("{text:?} is not a Kubernetes version such as v1.36.3: {error}")
+        })?;
         if (version.major, version.minor) < (1, 22) {
             return Err(format!(
                 "kubeadm {version} is too old to read joinder's configuration; use Kubernetes 1.22 or newer"
             ));
         }
+
         Ok(Self {
             version,
-            v1beta4: None,
+            chosen_config_api: None,
         })
     }
 
     /// The same with another version of the configuration API.
-    ///
-    /// # Errors
-    /// When there is no such version.
-    pub fn with_config_api(self, api: &str) -> Result<Self, String> {
-        let v1beta4 = match api {
-            "v1beta3" if self.at_least(37) => {
-                return Err(format!(
-                    "kubeadm {} cannot read v1beta3, which was removed in 1.37; use v1beta4",
-                    self.version
-                ));
-            }
-            "v1beta4" if !self.at_least(31) => {
-                return Err(format!(
-                    "kubeadm {} does not know v1beta4, which came with 1.31; use v1beta3",
-                    self.version
-                ));
-            }
-            "v1beta3" => false,
-            "v1beta4" => true,
-            _ => {
-                return Err(format!(
-                    "{api:?} is not a version of kubeadm's configuration; use v1beta3 or v1beta4"
-                ));
-            }
+    pub(super) fn with_config_api(self, name: &str) -> Result<Self, ConfigApiError> {
+        let api = match name {
+            "v1beta3" if self.is_at_least(37) => return Err(ConfigApiError::Removed(self.version)),
+            "v1beta4" if !self.is_at_least(31) => return Err(ConfigApiError::TooNew(self.version)),
+            "v1beta3" => ConfigApi::V1beta3,
+            "v1beta4" => ConfigApi::V1beta4,
+            _ => return Err(ConfigApiError::Unknown(name.to_owned())),
         };
         Ok(Self {
-            v1beta4: Some(v1beta4),
+            chosen_config_api: Some(api),
             ..self
         })
     }
 
     /// v1beta4 came with 1.31. It writes extra arguments as a list of name and value, v1beta3 as a map.
+    // RENAME: uses_v1beta4
     pub fn v1beta4(&self) -> bool {
-        self.v1beta4.unwrap_or_else(|| self.at_least(31))
+        match self.chosen_config_api {
+            Some(api) => api == ConfigApi::V1beta4,
+            None => self.is_at_least(31),
+        }
     }
 
     /// Is it Kubernetes 1.`minor` or newer?
-    pub(super) fn at_least(&self, minor: u64) -> bool {
+    pub(super) fn is_at_least(&self, minor: u64) -> bool {
         self.version.major > 1 || self.version.minor >= minor
     }
 
-    /// Version of kubeadm's configuration API.
-    pub fn config_api(&self) -> &'static str {
+    /// The `apiVersion` of kubeadm's documents.
+    pub fn config_api_version(&self) -> &'static str {
         if self.v1beta4() {
             "kubeadm.k8s.io/v1beta4"
         } else {
@@ -84,43 +93,46 @@ impl Policy {
 
     /// How `check-etcd` judges etcd's health (`app/util/etcd/etcd.go`, `getClusterStatus`). kubernetes/kubernetes#138403 changed it in 1.37,
     /// and #138538 to #138541 in these patch releases.
-    pub fn health(&self) -> Health {
+    pub fn etcd_health_check(&self) -> HealthCheck {
         let needs_majority = matches!(
             (self.version.minor, self.version.patch),
             (33, 12..) | (34, 8..) | (35, 5..) | (36, 1..)
         );
-        if needs_majority || self.at_least(37) {
-            Health::Majority
+        if needs_majority || self.is_at_least(37) {
+            HealthCheck::Majority
         } else {
-            Health::Each
+            HealthCheck::Each
         }
+    }
+
+    pub(super) fn has_timeouts(&self) -> bool {
+        self.is_at_least(31)
     }
 
     /// Checks that the configuration has kubeadm's timeouts.
     ///
     /// # Errors
     /// They came with 1.31.
+    // RENAME: check_has_timeouts
     pub fn timeouts(&self) -> Result<(), String> {
-        let missing = || {
-            format!(
-                "kubeadm {} has no `timeouts` in its configuration; use Kubernetes 1.31 or newer, or remove them",
-                self.version
-            )
-        };
-        if self.at_least(31) {
-            Ok(())
-        } else {
-            Err(missing())
+        if self.has_timeouts() {
+            return Ok(());
         }
+        Err(format!(
+            "kubeadm {} has no `timeouts` in its configuration; use Kubernetes 1.31 or newer, or remove them",
+            self.version
+        ))
     }
 
     /// Checks that this kubeadm can start an etcd of this version.
     ///
     /// # Errors
     /// Since 1.36 it always writes flags that came with etcd 3.6 (`phases/etcd/local.go`).
+    // RENAME: check_can_start_etcd
     pub fn runs_etcd(&self, etcd: &str) -> Result<(), String> {
-        let is_old = Version::parse(etcd).is_ok_and(|etcd| (etcd.major, etcd.minor) < (3, 6));
-        if !is_old || !self.at_least(36) {
+        let is_before_3_6 =
+            Version::parse(etcd).is_ok_and(|etcd| (etcd.major, etcd.minor) < (3, 6));
+        if !is_before_3_6 || !self.is_at_least(36) {
             return Ok(());
         }
         Err(format!(
@@ -129,12 +141,15 @@ impl Policy {
         ))
     }
 
-    /// Checks that a join can be run in stages.
-    ///
-    /// # Errors
     /// Before 1.33 etcd's phase is part of `control-plane-join`, and the kubelet waits for its certificate before it.
+    pub(super) fn has_etcd_join_phase(&self) -> bool {
+        self.is_at_least(33)
+    }
+
+    /// Checks that a join can be run in stages.
+    // RENAME: check_can_join_in_stages
     pub fn stages(&self) -> Result<(), String> {
-        if self.at_least(33) {
+        if self.has_etcd_join_phase() {
             return Ok(());
         }
         Err(format!(
@@ -145,7 +160,7 @@ impl Policy {
 }
 
 /// An `encryptionAlgorithm` with which joinder could not watch the cluster.
-#[derive(Debug, thiserror::Error)]
+#[derive(Debug, Error)]
 #[error(
     "joinder cannot read {0} keys, which it needs to ask etcd; use an RSA or ECDSA algorithm, such as ECDSA-P256"
 )]
@@ -164,22 +179,20 @@ pub fn check_key_algorithm(algorithm: &str) -> Result<(), UnsupportedKeyAlgorith
 
 /// How many voters kubeadm's `check-etcd` must find healthy before a join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Health {
+pub enum HealthCheck {
     /// Each started voter answers; alarms are ignored.
     Each,
     /// More than half of the started voters answer without errors. An alarm of one member is an error in every answer.
     Majority,
 }
 
-impl Health {
+impl HealthCheck {
     /// Does it pass with this many of the started voters healthy?
     pub fn passes(self, healthy: usize, started: usize) -> bool {
-        healthy
-            >= if self == Self::Each {
-                started
-            } else {
-                etcd::quorum(started)
-            }
+        match self {
+            Self::Each => healthy >= started,
+            Self::Majority => healthy >= etcd::quorum(started),
+        }
     }
 }
 
@@ -196,6 +209,10 @@ pub const SKIPPED_AFTER_ETCD: &str =
 mod tests {
     use super::*;
 
+    fn policy(version: &str) -> Policy {
+        Policy::of(version).expect("a version")
+    }
+
     #[test]
     fn the_configuration_api_follows_the_version() {
         for (version, api) in [
@@ -203,21 +220,22 @@ mod tests {
             ("v1.31.0", "kubeadm.k8s.io/v1beta4"),
             ("1.37.2", "kubeadm.k8s.io/v1beta4"),
         ] {
-            assert_eq!(Policy::of(version).map(|p| p.config_api()), Ok(api));
+            assert_eq!(policy(version).config_api_version(), api);
         }
         assert!(Policy::of("latest").is_err());
-        for (version, wanted, api) in [
+
+        for (version, chosen, api) in [
             ("v1.36.3", "v1beta3", Some("kubeadm.k8s.io/v1beta3")),
             ("v1.36.3", "v1beta4", Some("kubeadm.k8s.io/v1beta4")),
             ("v1.37.2", "v1beta3", None),
             ("v1.30.0", "v1beta4", None),
             ("v1.36.3", "v1", None),
         ] {
-            let policy = Policy::of(version).and_then(|p| p.with_config_api(wanted));
+            let result = policy(version).with_config_api(chosen);
             assert_eq!(
-                policy.ok().map(|p| p.config_api()),
+                result.ok().map(|policy| policy.config_api_version()),
                 api,
-                "{version} {wanted}"
+                "{version} {chosen}"
             );
         }
     }
@@ -233,13 +251,13 @@ mod tests {
             ("v1.31.14", "v1.38.0-alpha.1.12+0123456789abcd"),
         ] {
             assert_eq!(
-                Policy::of(last_with_each).map(|policy| policy.health()),
-                Ok(Health::Each),
+                Policy::of(last_with_each).map(|policy| policy.etcd_health_check()),
+                Ok(HealthCheck::Each),
                 "{last_with_each}"
             );
             assert_eq!(
-                Policy::of(first_with_majority).map(|policy| policy.health()),
-                Ok(Health::Majority),
+                Policy::of(first_with_majority).map(|policy| policy.etcd_health_check()),
+                Ok(HealthCheck::Majority),
                 "{first_with_majority}"
             );
         }
@@ -247,24 +265,26 @@ mod tests {
 
     #[test]
     fn an_etcd_before_3_6_needs_kubeadm_before_1_36() {
-        let runs = |kubernetes, etcd| {
-            Policy::of(kubernetes)
-                .expect("a version")
-                .runs_etcd(etcd)
-                .is_ok()
-        };
-        assert!(
-            runs("v1.35.4", "3.5.35")
-                && runs("v1.36.3", "3.6.0")
-                && runs("v1.36.3", "3.7.4")
-                && !runs("v1.36.3", "3.5.35")
-        );
+        for (kubernetes, etcd, can_start) in [
+            ("v1.35.4", "3.5.35", true),
+            ("v1.36.3", "3.6.0", true),
+            ("v1.36.3", "3.7.4", true),
+            ("v1.36.3", "3.5.35", false),
+        ] {
+            assert_eq!(
+                policy(kubernetes).runs_etcd(etcd).is_ok(),
+                can_start,
+                "{kubernetes} {etcd}"
+            );
+        }
     }
 
     #[test]
     fn stages_need_the_phase_etcd_join() {
-        let stages = |version| Policy::of(version).expect("a version").stages();
-        assert!(stages("v1.32.9").is_err_and(|why| why.contains("1.32.9 has no phase etcd-join")));
-        assert!(stages("v1.33.0").is_ok() && stages("v1.37.2").is_ok());
+        let error = policy("v1.32.9").stages().expect_err("too old");
+        assert!(error.contains("1.32.9 has no phase etcd-join"));
+
+        assert!(policy("v1.33.0").stages().is_ok());
+        assert!(policy("v1.37.2").stages().is_ok());
     }
 }

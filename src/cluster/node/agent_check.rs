@@ -1,10 +1,11 @@
 //! Tries whether joinder starts in an image, before nodes are made of it.
 
+use std::path::Path;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use super::boot::{NodeError, Result};
+use super::error::{NodeError, Result};
 use super::files::{Overrides, archive_with_agent};
 use super::linking::LinkingError;
 use crate::agent;
@@ -27,10 +28,8 @@ pub async fn check_agent_starts(
     labels: Labels,
     stop: &CancellationToken,
 ) -> Result<()> {
-    let suffix = random::word(8).map_err(|source| NodeError::Here {
-        file: "/dev/urandom".into(),
-        source,
-    })?;
+    let suffix = random::word(8)
+        .map_err(|source| NodeError::host_file(Path::new("/dev/urandom"), source))?;
     let spec = ContainerSpec {
         name: format!("joinder-linking-{suffix}"),
         image: image.to_owned(),
@@ -52,10 +51,8 @@ async fn run_agent(
     overrides: &Overrides,
     stop: &CancellationToken,
 ) -> Result<()> {
-    let archive = archive_with_agent(overrides, &[]).map_err(|source| NodeError::Files {
-        node: spec.name.clone(),
-        source,
-    })?;
+    let archive = archive_with_agent(overrides, &[])
+        .map_err(|source| NodeError::files(&spec.name, source))?;
     runtime.put(&spec.name, archive).await?;
     runtime.start(&spec.name).await?;
 
@@ -64,17 +61,22 @@ async fn run_agent(
         every: POLL_INTERVAL,
         stop: stop.clone(),
     };
-    let exit = wait(format!("the end of {}", spec.name), &patience, || async {
-        match runtime.container(&spec.name).await {
-            Ok(container) if container.state == "exited" => Attempt::Done(container.exit_code),
-            Ok(container) => Attempt::NotYet(format!("it is {}", container.state)),
-            Err(error) => Attempt::Never(error.to_string()),
-        }
-    });
-    if exit.await? == Some(0) {
+    let exit_code = wait(format!("the end of {}", spec.name), &patience, || {
+        poll_exit_code(runtime, &spec.name)
+    })
+    .await?;
+    if exit_code == Some(0) {
         return Ok(());
     }
 
     let output = runtime.logs(&spec.name, 1).await?;
     Err(LinkingError::from_output(&spec.image, &output).into())
+}
+
+async fn poll_exit_code(runtime: &dyn Runtime, name: &str) -> Attempt<Option<i64>> {
+    match runtime.container(name).await {
+        Ok(container) if container.state == "exited" => Attempt::Done(container.exit_code),
+        Ok(container) => Attempt::NotYet(format!("it is {}", container.state)),
+        Err(error) => Attempt::Never(error.to_string()),
+    }
 }

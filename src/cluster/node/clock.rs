@@ -34,23 +34,26 @@ pub(super) fn check_clock(
 ) -> Result<(), ClockMismatch> {
     let offset = sent.since(node_time).max(node_time.since(received));
     if offset > TOLERANCE {
-        Err(ClockMismatch {
+        return Err(ClockMismatch {
             node: node.to_owned(),
             offset,
-        })
-    } else {
-        Ok(())
+        });
     }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn time_at(millis: u64) -> Stamp {
+        Stamp::default().after(Duration::from_millis(millis))
+    }
+
     #[test]
     fn only_a_time_outside_of_the_call_is_a_mismatch() {
-        let at = |millis| Stamp::default().after(Duration::from_millis(millis));
-        let (sent, received) = (at(1_000), at(91_000));
+        let sent = time_at(1_000);
+        let received = time_at(91_000);
 
         for (node_time, offset) in [
             (1_000, None),
@@ -59,7 +62,7 @@ mod tests {
             (900, Some(100)),
             (91_100, Some(100)),
         ] {
-            let mismatch = check_clock("a", sent, at(node_time), received).err();
+            let mismatch = check_clock("a", sent, time_at(node_time), received).err();
             assert_eq!(
                 mismatch.map(|mismatch| mismatch.offset.as_millis()),
                 offset,

@@ -2,92 +2,128 @@
 //! reads find them. Both are reported.
 
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bytes::Bytes;
 use futures_util::{StreamExt, stream};
-use tokio::io::{AsyncBufReadExt, BufReader, duplex};
+use tokio::io::{AsyncBufReadExt, BufReader, DuplexStream, Lines, duplex};
 
+use super::path::KUBEADM_CONFIG;
 use crate::agent;
 use crate::engine::api::Pipe;
 use crate::engine::{
     Container, ContainerSpec, Engine, Exec, Fault, Image, Network, NetworkSpec, Pulling, Runtime,
     RuntimeError, Tar, Volume,
 };
-use crate::sys::lock;
+use crate::sys::{lock, shell};
 
 type Result<T> = std::result::Result<T, RuntimeError>;
 
 /// Receives what would be done.
-pub type Tell = Arc<dyn Fn(&str) + Send + Sync>;
+pub type DryRunSink = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// Buffer size between host and agent.
-const PIPE: usize = 64 * 1024;
+/// Between host and agent.
+const PIPE_BUFFER_SIZE: usize = 64 * 1024;
 
-/// Wraps an engine.
+/// Wraps an engine, which is only read.
+// RENAME: DryRunEngine
 pub struct Pretend {
     real: Arc<dyn Runtime>,
-    publish: Tell,
-    /// The archives in which files were written, by container and path. Each has one file.
-    written: Mutex<BTreeMap<(String, String), Vec<u8>>>,
+    report: DryRunSink,
+    /// The archives in which files were written. Each has one file.
+    written: Mutex<BTreeMap<FileLocation, Vec<u8>>>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct FileLocation {
+    container: String,
+    path: String,
 }
 
 impl Pretend {
-    /// Wraps `real`, which is only read.
-    pub fn new(real: Arc<dyn Runtime>, publish: Tell) -> Self {
+    pub fn new(real: Arc<dyn Runtime>, report: DryRunSink) -> Self {
         Self {
             real,
-            publish,
+            report,
             written: Mutex::default(),
         }
     }
 
-    fn write(&self, name: &str, tar: Tar) -> std::io::Result<()> {
+    fn record_files(&self, container: &str, tar: Tar) -> io::Result<()> {
         let tar = tar.read()?;
         for entry in tar::Archive::new(&tar[..]).entries()? {
             let mut entry = entry?;
             if !entry.header().entry_type().is_file() {
                 continue;
             }
-            let (path, mut bytes) = (format!("/{}", entry.path()?.display()), Vec::new());
-            entry.read_to_end(&mut bytes)?;
-            (self.publish)(&format!("{name}: write {path}{}", shown(&path, &bytes)));
-            lock(&self.written).insert((name.to_owned(), path), tar.clone());
+
+            let path = format!("/{}", entry.path()?.display());
+            let mut contents = Vec::new();
+            entry.read_to_end(&mut contents)?;
+            (self.report)(&format!(
+                "{container}: write {path}{}",
+                describe_contents(&path, &contents)
+            ));
+
+            let location = FileLocation {
+                container: container.to_owned(),
+                path,
+            };
+            lock(&self.written).insert(location, tar.clone());
         }
         Ok(())
     }
 }
 
-fn failed(said: String) -> RuntimeError {
+/// An agent that reports commands instead of running them.
+struct DryRunAgent {
+    container: String,
+    requests: Lines<BufReader<DuplexStream>>,
+    report: DryRunSink,
+}
+
+impl DryRunAgent {
+    /// `None` when the host has closed the connection.
+    async fn next_reply(&mut self) -> Option<Bytes> {
+        let request = self.requests.next_line().await.ok()??;
+        let reply = agent::pretend(&request, |argv| {
+            (self.report)(&format!("{}: run {}", self.container, shell::line(argv)));
+        });
+        Some(reply.into())
+    }
+}
+
+fn dry_run_error(message: String) -> RuntimeError {
     RuntimeError {
         op: "pretend to change",
         target: "the cluster".into(),
-        said,
+        said: message,
         fault: Fault::Other,
     }
 }
 
 /// The result of calls that no action makes.
-fn unused<T>() -> Result<T> {
-    Err(failed("a dry run cannot do this".into()))
+fn unsupported<T>() -> Result<T> {
+    Err(dry_run_error("a dry run cannot do this".into()))
 }
 
-/// How a written file is reported: kubeadm's configuration with its text, others only with their size.
-fn shown(path: &str, bytes: &[u8]) -> String {
-    if path == super::path::KUBEADM_CONFIG {
-        let text = String::from_utf8_lossy(bytes);
+/// kubeadm's configuration is reported with its text, other files only with their size.
+fn describe_contents(path: &str, contents: &[u8]) -> String {
+    if path == KUBEADM_CONFIG {
+        let text = String::from_utf8_lossy(contents);
         return format!("\n    {}", text.trim_end().replace('\n', "\n    "));
     }
-    format!(" ({} bytes)", bytes.len())
+    format!(" ({} bytes)", contents.len())
 }
 
 #[async_trait]
 impl Runtime for Pretend {
     async fn engine(&self) -> Result<Engine> {
-        unused()
+        unsupported()
     }
 
     async fn containers(&self, labels: &[String]) -> Result<Vec<Container>> {
@@ -99,65 +135,69 @@ impl Runtime for Pretend {
     }
 
     async fn create(&self, _: &ContainerSpec) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn start(&self, _: &str) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn signal(&self, _: &str, _: &str) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn stop(&self, _: &str, _: Duration) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn pause(&self, _: &str) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn resume(&self, _: &str) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn remove(&self, _: &str) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn logs(&self, _: &str, _: usize) -> Result<String> {
-        unused()
+        unsupported()
     }
 
     async fn put(&self, name: &str, tar: Tar) -> Result<()> {
-        self.write(name, tar).map_err(|e| failed(e.to_string()))
+        self.record_files(name, tar)
+            .map_err(|error| dry_run_error(error.to_string()))
     }
 
     async fn get(&self, name: &str, path: &str, to: &mut (dyn Write + Send)) -> Result<()> {
-        let kept = lock(&self.written)
-            .get(&(name.to_owned(), path.to_owned()))
-            .cloned();
-        let Some(tar) = kept else {
-            return self.real.get(name, path, to).await;
+        let location = FileLocation {
+            container: name.to_owned(),
+            path: path.to_owned(),
         };
-        to.write_all(&tar).map_err(|e| failed(e.to_string()))
+        let written = lock(&self.written).get(&location).cloned();
+
+        match written {
+            Some(tar) => to
+                .write_all(&tar)
+                .map_err(|error| dry_run_error(error.to_string())),
+            None => self.real.get(name, path, to).await,
+        }
     }
 
     /// Starts an agent: all commands are run by agents.
     async fn exec(&self, name: &str, _: &[String]) -> Result<Exec> {
-        let (input, requests) = duplex(PIPE);
-        let start = (
-            BufReader::new(requests).lines(),
-            self.publish.clone(),
-            name.to_owned(),
-        );
-        let output = stream::unfold(start, async |(mut lines, publish, name)| {
-            let line = lines.next_line().await.ok()??;
-            let reply = agent::pretend(&line, |argv| {
-                publish(&format!("{name}: run {}", crate::sys::shell::line(argv)))
-            });
-            Some((Ok((Pipe::Out, reply.into())), (lines, publish, name)))
+        let (input, requests) = duplex(PIPE_BUFFER_SIZE);
+        let agent = DryRunAgent {
+            container: name.to_owned(),
+            requests: BufReader::new(requests).lines(),
+            report: self.report.clone(),
+        };
+
+        let output = stream::unfold(agent, async |mut agent| {
+            let reply = agent.next_reply().await?;
+            Some((Ok((Pipe::Out, reply)), agent))
         });
         Ok(Exec {
             id: name.to_owned(),
@@ -167,31 +207,31 @@ impl Runtime for Pretend {
     }
 
     async fn exec_code(&self, _: &str) -> Result<Option<i64>> {
-        unused()
+        unsupported()
     }
 
     async fn networks(&self, _: &[String]) -> Result<Vec<Network>> {
-        unused()
+        unsupported()
     }
 
     async fn create_network(&self, _: &NetworkSpec) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn remove_network(&self, _: &str) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn volumes(&self, _: &[String]) -> Result<Vec<Volume>> {
-        unused()
+        unsupported()
     }
 
     async fn remove_volume(&self, _: &str) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn images(&self, _: &[String]) -> Result<Vec<Image>> {
-        unused()
+        unsupported()
     }
 
     async fn image(&self, name: &str) -> Result<Option<Image>> {
@@ -199,18 +239,18 @@ impl Runtime for Pretend {
     }
 
     async fn load(&self, _: &Path) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn build(&self, _: &str, _: Tar) -> Result<String> {
-        unused()
+        unsupported()
     }
 
     async fn pull(&self, _: &str, _: &mut (dyn FnMut(Pulling) + Send)) -> Result<()> {
-        unused()
+        unsupported()
     }
 
     async fn remove_image(&self, _: &str) -> Result<()> {
-        unused()
+        unsupported()
     }
 }

@@ -12,18 +12,28 @@ use crate::agent;
 use crate::engine::{Archive, Tar};
 use crate::sys::wait::patience;
 
+/// The static pods of a control plane.
+const STATIC_PODS: [&str; 4] = [
+    "etcd",
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+];
+/// After how many failed liveness probes kubeadm lets the kubelet restart a static pod.
+const KUBEADM_FAILURE_THRESHOLD: u32 = 8;
+
 /// Files of this machine that replace those of the image.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+// RENAME: FileOverrides
 pub struct Overrides {
     /// joinder itself, to serve as the agent; default: the running program.
     pub joinder: Option<PathBuf>,
-    /// kubeadm.
     pub kubeadm: Option<PathBuf>,
-    /// kubelet.
     pub kubelet: Option<PathBuf>,
-    /// etcd, replacing the one in the image's etcd image.
+    /// Replaces the program in the image's etcd image.
     pub etcd: Option<PathBuf>,
     /// The folder of a saved cluster, if the nodes are a fork of it.
+    // RENAME: saved_cluster
     pub saved: Option<PathBuf>,
 }
 
@@ -32,101 +42,112 @@ pub fn saved_file(dir: &Path, index: u8) -> PathBuf {
     dir.join(format!("node-{index}.tar"))
 }
 
-/// A file for a node: path, mode, contents.
-pub type NodeFile = (String, u32, Vec<u8>);
+/// A file to write into a node.
+#[derive(Clone, Debug)]
+pub struct NodeFile {
+    pub path: String,
+    pub mode: u32,
+    pub contents: Vec<u8>,
+}
 
-/// The archive for the node with this `index`.
-pub(super) fn archive(
+impl NodeFile {
+    pub fn new(path: &str, mode: u32, contents: impl Into<Vec<u8>>) -> Self {
+        Self {
+            path: path.to_owned(),
+            mode,
+            contents: contents.into(),
+        }
+    }
+}
+
+pub(super) fn kubernetes_node_archive(
     index: u8,
     gateway: Ipv4Addr,
     pods: &PodNetwork,
     overrides: &Overrides,
     files: &[NodeFile],
 ) -> io::Result<Tar> {
-    let mut archive = begin(overrides, files)?;
+    let mut archive = base_archive(overrides, files)?;
+
     // Pods must not inherit the engine's 127.0.0.11: CoreDNS would forward to itself and stop with "Loop detected".
-    archive.file(
-        path::RESOLV,
-        0o644,
-        format!("nameserver {gateway}\n").as_bytes(),
-    )?;
-    archive.file(
-        path::START,
-        0o755,
-        include_bytes!("../../../images/node/start"),
-    )?;
-    archive.file(
-        path::PREPARE,
-        0o755,
-        include_bytes!("../../../images/node/prepare"),
-    )?;
+    let resolv_conf = format!("nameserver {gateway}\n");
+    archive.file(path::POD_RESOLV_CONF, 0o644, resolv_conf.as_bytes())?;
+    add_boot_scripts(&mut archive)?;
     pods.add_files(&mut archive)?;
     pod_network::add_services(&mut archive)?;
-    for (from, to) in [
-        (&overrides.kubeadm, path::KUBEADM),
-        (&overrides.kubelet, path::KUBELET),
-        (&overrides.etcd, path::ETCD_OVERRIDE),
-    ] {
-        replace(&mut archive, from.as_deref(), to)?;
-    }
+
+    add_program(&mut archive, overrides.kubeadm.as_deref(), path::KUBEADM)?;
+    add_program(&mut archive, overrides.kubelet.as_deref(), path::KUBELET)?;
+    add_program(&mut archive, overrides.etcd.as_deref(), path::ETCD_OVERRIDE)?;
+
     if let Some(dir) = &overrides.saved {
-        archive.copy(path::FORK, 0o600, &saved_file(dir, index))?;
+        archive.copy(path::FORK_ARCHIVE, 0o600, &saved_file(dir, index))?;
     }
-    for (name, bytes) in patches() {
-        archive.file(&format!("{}/{name}", path::PATCHES), 0o644, &bytes)?;
+    for (name, contents) in patches() {
+        archive.file(&format!("{}/{name}", path::PATCHES), 0o644, &contents)?;
     }
     archive.finish()
 }
 
-/// Patches for kubeadm's static pods: on a slow machine the kubelet would restart those that answer late. 8 is kubeadm's own threshold.
-pub fn patches() -> Vec<(String, Vec<u8>)> {
-    if patience() == 1 {
-        return Vec::new();
-    }
-    let patch = |name: &str| {
-        let more = json!({"spec": {"containers": [{"name": name, "livenessProbe": {"failureThreshold": 8 * patience()}}]}});
-        (
-            format!("{name}0+strategic.json"),
-            more.to_string().into_bytes(),
-        )
-    };
-    [
-        "etcd",
-        "kube-apiserver",
-        "kube-controller-manager",
-        "kube-scheduler",
-    ]
-    .map(patch)
-    .into()
+/// The archive for a node with etcd alone, which has no systemd to configure.
+pub(super) fn etcd_node_archive(overrides: &Overrides, files: &[NodeFile]) -> io::Result<Tar> {
+    let mut archive = base_archive(overrides, files)?;
+    add_program(&mut archive, overrides.etcd.as_deref(), path::ETCD_PROGRAM)?;
+    archive.finish()
 }
 
 /// The archive for a container that runs only joinder.
 pub fn archive_with_agent(overrides: &Overrides, files: &[NodeFile]) -> io::Result<Tar> {
-    begin(overrides, files)?.finish()
+    base_archive(overrides, files)?.finish()
 }
 
-/// The archive for a node with etcd alone, which has no systemd to configure.
-pub(super) fn archive_of_etcd(overrides: &Overrides, files: &[NodeFile]) -> io::Result<Tar> {
-    let mut archive = begin(overrides, files)?;
-    replace(&mut archive, overrides.etcd.as_deref(), path::ETCD_PROGRAM)?;
-    archive.finish()
-}
-
-fn begin(overrides: &Overrides, files: &[NodeFile]) -> io::Result<Archive> {
-    let mut archive = Archive::default();
+/// An open archive with joinder and these files.
+fn base_archive(overrides: &Overrides, files: &[NodeFile]) -> io::Result<Archive> {
     // the running program, even if it was called by another name
     let joinder = overrides
         .joinder
         .as_deref()
         .unwrap_or(Path::new("/proc/self/exe"));
+
+    let mut archive = Archive::default();
     archive.copy(agent::PATH, 0o755, joinder)?;
-    for (path, mode, bytes) in files {
-        archive.file(path, *mode, bytes)?;
+    for file in files {
+        archive.file(&file.path, file.mode, &file.contents)?;
     }
     Ok(archive)
 }
 
-fn replace(archive: &mut Archive, from: Option<&Path>, to: &str) -> io::Result<()> {
-    let Some(from) = from else { return Ok(()) };
-    archive.copy(to, 0o755, from)
+fn add_boot_scripts(archive: &mut Archive) -> io::Result<()> {
+    let start = include_bytes!("../../../images/node/start");
+    let prepare = include_bytes!("../../../images/node/prepare");
+
+    archive.file(path::START_SCRIPT, 0o755, start)?;
+    archive.file(path::PREPARE_SCRIPT, 0o755, prepare)
+}
+
+/// Without a `replacement`, the image's program stays.
+fn add_program(archive: &mut Archive, replacement: Option<&Path>, path: &str) -> io::Result<()> {
+    match replacement {
+        Some(program) => archive.copy(path, 0o755, program),
+        None => Ok(()),
+    }
+}
+
+/// Patches for kubeadm's static pods, as file name and contents: on a slow machine the kubelet would restart pods that answer late.
+// RENAME: slow_machine_patches
+pub fn patches() -> Vec<(String, Vec<u8>)> {
+    if patience() == 1 {
+        return Vec::new();
+    }
+
+    let probe = json!({"failureThreshold": KUBEADM_FAILURE_THRESHOLD * patience()});
+    let mut patches = Vec::new();
+    for name in STATIC_PODS {
+        let patch = json!({"spec": {"containers": [{"name": name, "livenessProbe": probe}]}});
+        patches.push((
+            format!("{name}0+strategic.json"),
+            patch.to_string().into_bytes(),
+        ));
+    }
+    patches
 }

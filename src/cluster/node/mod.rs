@@ -1,10 +1,14 @@
 //! One node container: its permissions and files, its start, and the connection to its agent.
 
 mod agent_check;
-pub mod boot;
+mod boot;
 mod clock;
+mod commands;
+mod connection;
 mod copy;
 mod dry_run;
+mod error;
+mod file_access;
 mod files;
 mod linking;
 mod pack;
@@ -15,13 +19,15 @@ mod pod_range;
 mod restart;
 
 pub use agent_check::check_agent_starts;
-pub use boot::{Node, NodeError, NodePlan};
+pub use boot::NodePlan;
 pub use clock::ClockMismatch;
+pub use connection::{Node, NodeIdentity};
 pub use copy::{copy_from_container, copy_into_container};
-pub use dry_run::{Pretend, Tell};
+pub use dry_run::{DryRunSink, Pretend};
+pub use error::NodeError;
 pub use files::{NodeFile, Overrides, archive_with_agent, patches, saved_file};
 pub use linking::{IS_STATIC, LinkingError, STATIC_INSTALL_COMMAND};
-pub use permissions::{CAPABILITIES, unprivileged};
-pub use pod_network::PodNetwork;
+pub use permissions::CAPABILITIES;
+pub use pod_network::{PodNetwork, PodRoute};
 
 pub use crate::event::Role;

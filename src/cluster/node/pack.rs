@@ -8,164 +8,243 @@ use std::path::{Component, Path, PathBuf};
 use tar::{Builder, EntryType, Header};
 
 /// The error for devices, FIFOs and sockets.
-const NEITHER: &str = "neither a file nor a folder";
+const NOT_FILE_OR_FOLDER: &str = "neither a file nor a folder";
 
-/// Packs a file or folder so that it unpacks below `/` to `stage/name`; modes and links inside are kept. Also returns what
-/// was left out, with the reason.
-pub(super) fn pack(from: &Path, stage: &str, name: &str) -> io::Result<(Vec<u8>, Vec<String>)> {
-    let mut tar = Builder::new(Vec::new());
-    let stage = stage.trim_start_matches('/');
+/// An archive that unpacks below `/`. Modes and links are kept, and the owner is root.
+#[derive(Debug)]
+pub(super) struct Packed {
+    pub(super) tar: Vec<u8>,
+    /// What was left out, with the reason.
+    pub(super) skipped: Vec<String>,
+}
+
+/// Packs a file or folder so that it unpacks to `dir/name`. `dir` is created, for root only.
+pub(super) fn pack_into_new_dir(from: &Path, dir: &str, name: &str) -> io::Result<Packed> {
+    let dir = dir.trim_start_matches('/');
     let mut header = Header::new_gnu();
     header.set_entry_type(EntryType::Directory);
     header.set_mode(0o700);
     header.set_size(0);
-    tar.append_data(&mut header, format!("{stage}/"), io::empty())?;
-    add(tar, from, stage, name)
+
+    let mut tar = Builder::new(Vec::new());
+    tar.append_data(&mut header, format!("{dir}/"), io::empty())?;
+    append_tree(tar, from, dir, name)
 }
 
-/// The same, but into an existing folder, which is not changed itself.
-pub(super) fn pack_below(from: &Path, dir: &str, name: &str) -> io::Result<(Vec<u8>, Vec<String>)> {
-    add(
-        Builder::new(Vec::new()),
-        from,
-        dir.trim_start_matches('/'),
-        name,
-    )
+/// Packs a file or folder so that it unpacks to `dir/name`. `dir` itself is not changed.
+pub(super) fn pack_into_existing_dir(from: &Path, dir: &str, name: &str) -> io::Result<Packed> {
+    let tar = Builder::new(Vec::new());
+    append_tree(tar, from, dir.trim_start_matches('/'), name)
 }
 
-/// Sets the owner to root.
-fn header(found: &fs::Metadata, size: u64) -> Header {
+/// Something on this machine that is still to be packed.
+struct PendingEntry {
+    host_path: PathBuf,
+    /// Its path below the target folder.
+    name: PathBuf,
+    metadata: fs::Metadata,
+}
+
+fn append_tree(
+    mut tar: Builder<Vec<u8>>,
+    from: &Path,
+    dir: &str,
+    name: &str,
+) -> io::Result<Packed> {
+    // follows a link only if it was named by the user, not if it was found below
+    let metadata = fs::metadata(from)?;
+    if !metadata.is_dir() && !metadata.is_file() {
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidInput,
+            NOT_FILE_OR_FOLDER,
+        ));
+    }
+
+    let mut skipped = Vec::new();
+    let mut pending = vec![PendingEntry {
+        host_path: from.to_owned(),
+        name: PathBuf::from(name),
+        metadata,
+    }];
+    while let Some(entry) = pending.pop() {
+        let target = Path::new(dir).join(&entry.name);
+        let mut header = root_owned_header(&entry.metadata, 0);
+
+        if entry.metadata.is_dir() {
+            tar.append_data(&mut header, target.join(""), io::empty())?;
+            pending.extend(list_children(&entry)?);
+        } else if entry.metadata.is_file() {
+            append_file(&mut tar, &target, &entry.host_path)?;
+        } else if entry.metadata.is_symlink() {
+            tar.append_link(&mut header, target, fs::read_link(&entry.host_path)?)?;
+        } else {
+            skipped.push(format!("{}: {NOT_FILE_OR_FOLDER}", entry.name.display()));
+        }
+    }
+
+    Ok(Packed {
+        tar: tar.into_inner()?,
+        skipped,
+    })
+}
+
+fn list_children(folder: &PendingEntry) -> io::Result<Vec<PendingEntry>> {
+    let mut children = Vec::new();
+    for child in fs::read_dir(&folder.host_path)? {
+        let child = child?;
+        children.push(PendingEntry {
+            host_path: child.path(),
+            name: folder.name.join(child.file_name()),
+            metadata: child.metadata()?,
+        });
+    }
+    Ok(children)
+}
+
+/// If a file changes while it is packed, the header still matches the bytes that were read.
+fn append_file(tar: &mut Builder<Vec<u8>>, target: &Path, host_path: &Path) -> io::Result<()> {
+    let file = File::open(host_path)?;
+    let metadata = file.metadata()?;
+    let mut contents = Vec::new();
+    file.take(metadata.len()).read_to_end(&mut contents)?;
+
+    let mut header = root_owned_header(&metadata, contents.len() as u64);
+    tar.append_data(&mut header, target, &contents[..])
+}
+
+fn root_owned_header(metadata: &fs::Metadata, size: u64) -> Header {
     let mut header = Header::new_gnu();
-    header.set_metadata(found);
+    header.set_metadata(metadata);
     header.set_uid(0);
     header.set_gid(0);
     header.set_size(size);
     header
 }
 
-fn add(
-    mut tar: Builder<Vec<u8>>,
-    from: &Path,
-    below: &str,
-    name: &str,
-) -> io::Result<(Vec<u8>, Vec<String>)> {
-    // follows a link only if it was named by the user, not if it was found below
-    let named = fs::metadata(from)?;
-    if !named.is_dir() && !named.is_file() {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, NEITHER));
-    }
-    let mut left_out = Vec::new();
-    let mut open = vec![(from.to_owned(), PathBuf::from(name), named)];
-    while let Some((path, shown, found)) = open.pop() {
-        let to = Path::new(below).join(&shown);
-        if found.is_dir() {
-            tar.append_data(&mut header(&found, 0), to.join(""), io::empty())?;
-            for entry in fs::read_dir(&path)? {
-                let entry = entry?;
-                open.push((
-                    entry.path(),
-                    shown.join(entry.file_name()),
-                    entry.metadata()?,
-                ));
-            }
-        } else if found.is_file() {
-            append_file(&mut tar, &to, &path)?;
-        } else if found.is_symlink() {
-            tar.append_link(&mut header(&found, 0), to, fs::read_link(&path)?)?;
-        } else {
-            left_out.push(format!("{}: {NEITHER}", shown.display()));
-        }
-    }
-    Ok((tar.into_inner()?, left_out))
-}
-
-/// If a file changes while it is packed, the header still matches the bytes that were read.
-fn append_file(tar: &mut Builder<Vec<u8>>, to: &Path, path: &Path) -> io::Result<()> {
-    let file = File::open(path)?;
-    let found = file.metadata()?;
-    let mut bytes = Vec::new();
-    file.take(found.len()).read_to_end(&mut bytes)?;
-    tar.append_data(&mut header(&found, bytes.len() as u64), to, &bytes[..])
-}
-
 /// Unpacks an archive whose first entry is one file or folder, which becomes `to`. Names come from a node and may be hostile:
 /// nothing is written outside of `to`. Returns what was left out, with the reason.
 pub(super) fn unpack(tar: impl Read, to: &Path) -> io::Result<Vec<String>> {
-    let (mut left_out, mut links, mut modes) = (Vec::new(), Vec::new(), Vec::new());
-    let mut archive = tar::Archive::new(tar);
-    for entry in archive.entries()? {
-        let mut entry = entry?;
-        let shown = entry.path()?.display().to_string();
-        let Some(inside) = below_first(&entry.path()?) else {
-            left_out.push(format!("{shown}: its name leads out of the folder"));
-            continue;
+    let mut unpacker = Unpacker {
+        root: to,
+        skipped: Vec::new(),
+        symlinks: Vec::new(),
+        folders: Vec::new(),
+    };
+
+    for entry in tar::Archive::new(tar).entries()? {
+        unpacker.unpack_entry(entry?)?;
+    }
+    unpacker.finish()
+}
+
+struct Unpacker<'a> {
+    root: &'a Path,
+    skipped: Vec<String>,
+    /// Created after all files, so that no file is written through a link.
+    symlinks: Vec<PendingSymlink>,
+    /// Get their modes last, so that read-only folders can be filled.
+    folders: Vec<PendingFolder>,
+}
+
+struct PendingSymlink {
+    path: PathBuf,
+    target: PathBuf,
+}
+
+struct PendingFolder {
+    path: PathBuf,
+    mode: u32,
+}
+
+impl Unpacker<'_> {
+    fn unpack_entry(&mut self, mut entry: tar::Entry<'_, impl Read>) -> io::Result<()> {
+        let name = entry.path()?.into_owned();
+        let Some(relative) = strip_top_folder(&name) else {
+            self.skip(&name, "its name leads out of the folder");
+            return Ok(());
         };
-        let path = if inside.as_os_str().is_empty() {
-            to.to_owned()
-        } else {
-            to.join(&inside)
-        };
+        let path = self.host_path(&relative);
         let mode = entry.header().mode()? & 0o777;
+
         match entry.header().entry_type() {
             EntryType::Directory => {
                 fs::create_dir_all(&path)?;
-                modes.push((path, mode));
+                self.folders.push(PendingFolder { path, mode });
             }
             EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-                io::copy(&mut entry, &mut fresh(&path)?)?;
-                fs::set_permissions(&path, Permissions::from_mode(mode))?;
+                write_file(&path, mode, &mut entry)?;
             }
-            EntryType::Symlink => {
-                match entry.link_name()?.filter(|target| stays(&inside, target)) {
-                    Some(target) => links.push((path, target.into_owned())),
-                    None => left_out.push(format!("{shown}: a link that leads out of the folder")),
+            EntryType::Symlink => match entry.link_name()? {
+                Some(target) if link_stays_inside(&relative, &target) => {
+                    self.symlinks.push(PendingSymlink {
+                        path,
+                        target: target.into_owned(),
+                    });
                 }
-            }
-            EntryType::Link => match entry.link_name()?.and_then(|target| below_first(&target)) {
-                Some(first)
-                    if to
-                        .join(&first)
-                        .symlink_metadata()
-                        .is_ok_and(|m| m.is_file()) =>
-                {
-                    io::copy(&mut File::open(to.join(&first))?, &mut fresh(&path)?)?;
-                    fs::set_permissions(&path, Permissions::from_mode(mode))?;
-                }
-                _ => left_out.push(format!(
-                    "{shown}: a link to a file that is not in the folder"
-                )),
+                _ => self.skip(&name, "a link that leads out of the folder"),
             },
-            _ => left_out.push(format!("{shown}: {NEITHER}")),
+            EntryType::Link => match entry
+                .link_name()?
+                .and_then(|target| self.find_unpacked_file(&target))
+            {
+                Some(original) => write_file(&path, mode, &mut File::open(original)?)?,
+                None => self.skip(&name, "a link to a file that is not in the folder"),
+            },
+            _ => self.skip(&name, NOT_FILE_OR_FOLDER),
+        }
+        Ok(())
+    }
+
+    fn host_path(&self, relative: &Path) -> PathBuf {
+        // joining an empty path would add a slash
+        if relative.as_os_str().is_empty() {
+            self.root.to_owned()
+        } else {
+            self.root.join(relative)
         }
     }
-    // links after all files, so that no file is written through a link; folder modes last, so that read-only folders can be filled
-    for (path, target) in links {
-        clear(&path)?;
-        symlink(target, path)?;
+
+    /// The regular file that an earlier entry of this name has become.
+    fn find_unpacked_file(&self, name: &Path) -> Option<PathBuf> {
+        let path = self.root.join(strip_top_folder(name)?);
+        let metadata = path.symlink_metadata().ok()?;
+        metadata.is_file().then_some(path)
     }
-    for (path, mode) in modes.into_iter().rev() {
-        fs::set_permissions(path, Permissions::from_mode(mode))?;
+
+    fn skip(&mut self, name: &Path, reason: &str) {
+        self.skipped.push(format!("{}: {reason}", name.display()));
     }
-    Ok(left_out)
+
+    fn finish(self) -> io::Result<Vec<String>> {
+        for link in self.symlinks {
+            remove_file_or_link(&link.path)?;
+            symlink(link.target, link.path)?;
+        }
+        for folder in self.folders.into_iter().rev() {
+            fs::set_permissions(folder.path, Permissions::from_mode(folder.mode))?;
+        }
+        Ok(self.skipped)
+    }
 }
 
-/// Creates a file. An existing file or link is replaced, and the link is not followed.
-fn fresh(path: &Path) -> io::Result<File> {
-    if let Some(parent) = path
-        .parent()
-        .filter(|parent| !parent.as_os_str().is_empty())
+/// An existing file or link is replaced, and the link is not followed.
+fn write_file(path: &Path, mode: u32, contents: &mut impl Read) -> io::Result<()> {
+    if let Some(parent) = path.parent()
+        && !parent.as_os_str().is_empty()
     {
         fs::create_dir_all(parent)?;
     }
-    clear(path)?;
-    File::create(path)
+    remove_file_or_link(path)?;
+
+    io::copy(contents, &mut File::create(path)?)?;
+    fs::set_permissions(path, Permissions::from_mode(mode))
 }
 
-/// Removes a file or link, but never a folder, device, FIFO or socket.
-fn clear(path: &Path) -> io::Result<()> {
+/// Never removes a folder, device, FIFO or socket.
+fn remove_file_or_link(path: &Path) -> io::Result<()> {
     match path.symlink_metadata() {
-        Ok(found) if found.is_file() || found.is_symlink() => fs::remove_file(path),
-        Ok(found) if !found.is_dir() => Err(io::Error::new(
+        Ok(metadata) if metadata.is_file() || metadata.is_symlink() => fs::remove_file(path),
+        Ok(metadata) if !metadata.is_dir() => Err(io::Error::new(
             io::ErrorKind::AlreadyExists,
             format!("{} is no regular file", path.display()),
         )),
@@ -174,31 +253,31 @@ fn clear(path: &Path) -> io::Result<()> {
     }
 }
 
-/// A name without its first part; `None` if it would leave the folder.
-fn below_first(name: &Path) -> Option<PathBuf> {
-    let mut parts = name.components().filter(|part| *part != Component::CurDir);
-    let all_plain = name
-        .components()
-        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
-    parts.next();
-    all_plain.then(|| parts.collect())
+/// A name without its first component; `None` if it would leave the folder.
+fn strip_top_folder(name: &Path) -> Option<PathBuf> {
+    let mut parts = Vec::new();
+    for component in name.components() {
+        match component {
+            Component::Normal(part) => parts.push(part),
+            Component::CurDir => {}
+            Component::ParentDir | Component::RootDir | Component::Prefix(_) => return None,
+        }
+    }
+    Some(parts.into_iter().skip(1).collect())
 }
 
-/// Does a link at `inside` the folder point into the folder?
-fn stays(inside: &Path, target: &Path) -> bool {
-    let mut depth = inside.components().count().saturating_sub(1);
-    target.components().all(|part| match part {
-        Component::Normal(_) => {
-            depth += 1;
-            true
+/// Does a link point into the folder? `link` is relative to the folder, `target` to the link.
+fn link_stays_inside(link: &Path, target: &Path) -> bool {
+    let mut depth = link.components().count().saturating_sub(1);
+    for component in target.components() {
+        match component {
+            Component::Normal(_) => depth += 1,
+            Component::CurDir => {}
+            Component::ParentDir if depth > 0 => depth -= 1,
+            Component::ParentDir | Component::RootDir | Component::Prefix(_) => return false,
         }
-        Component::CurDir => true,
-        Component::ParentDir if depth > 0 => {
-            depth -= 1;
-            true
-        }
-        Component::ParentDir | Component::RootDir | Component::Prefix(_) => false,
-    })
+    }
+    true
 }
 
 #[cfg(test)]
@@ -219,6 +298,60 @@ mod tests {
             & 0o777
     }
 
+    fn builder() -> Builder<Vec<u8>> {
+        Builder::new(Vec::new())
+    }
+
+    /// The archive as the engine returns it: without the folders above.
+    fn strip_folders(tar: &[u8], count: usize) -> Vec<u8> {
+        let mut stripped = builder();
+        for entry in tar::Archive::new(tar).entries().expect("a tar") {
+            let mut entry = entry.expect("an entry");
+            let path: PathBuf = entry
+                .path()
+                .expect("a path")
+                .components()
+                .skip(count)
+                .collect();
+            if path.as_os_str().is_empty() {
+                continue;
+            }
+
+            let mut header = entry.header().clone();
+            let link_target = entry
+                .link_name()
+                .expect("read")
+                .map(std::borrow::Cow::into_owned);
+            let appended = match link_target {
+                Some(target) => stripped.append_link(&mut header, path, target),
+                None => stripped.append_data(&mut header, path, &mut entry),
+            };
+            appended.expect("added");
+        }
+        stripped.into_inner().expect("a tar")
+    }
+
+    /// Writes the names into the header itself: the crate refuses hostile ones.
+    fn append_unchecked(
+        tar: &mut Builder<Vec<u8>>,
+        name: &str,
+        kind: EntryType,
+        link: Option<&str>,
+    ) {
+        let contents: &[u8] = if link.is_none() { b"evil" } else { b"" };
+        let mut header = Header::new_gnu();
+        header.set_entry_type(kind);
+        header.set_mode(0o644);
+        header.set_size(contents.len() as u64);
+
+        header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
+        if let Some(link) = link {
+            header.as_old_mut().linkname[..link.len()].copy_from_slice(link.as_bytes());
+        }
+        header.set_cksum();
+        tar.append(&header, contents).expect("added");
+    }
+
     #[test]
     fn a_folder_comes_back_as_it_went() {
         let dir = tempfile::tempdir().expect("a folder");
@@ -228,42 +361,18 @@ mod tests {
         fs::set_permissions(from.join("sub/run.sh"), Permissions::from_mode(0o751)).expect("set");
         fs::set_permissions(from.join("sub"), Permissions::from_mode(0o555)).expect("set");
         symlink("sub/run.sh", from.join("link")).expect("linked");
-        let tar = pack(&from, "/kind/copy/x", "from").expect("packed").0;
-        // as the engine gives it: without the folders above
-        let mut again = Builder::new(Vec::new());
-        for entry in tar::Archive::new(&tar[..]).entries().expect("a tar") {
-            let mut entry = entry.expect("an entry");
-            let path: PathBuf = entry.path().expect("a path").components().skip(3).collect();
-            let mut header = entry.header().clone();
-            match (
-                path.as_os_str().is_empty(),
-                entry
-                    .link_name()
-                    .expect("read")
-                    .map(std::borrow::Cow::into_owned),
-            ) {
-                (true, _) => {}
-                (false, Some(target)) => {
-                    again.append_link(&mut header, path, target).expect("added")
-                }
-                (false, None) => again
-                    .append_data(&mut header, path, &mut entry)
-                    .expect("added"),
-            }
-        }
+
+        let packed = pack_into_new_dir(&from, "/kind/copy/x", "from").expect("packed");
         let to = dir.path().join("to");
-        assert_eq!(
-            unpack(&again.into_inner().expect("a tar")[..], &to).expect("unpacked"),
-            [""; 0]
-        );
+        let skipped = unpack(&strip_folders(&packed.tar, 3)[..], &to).expect("unpacked");
+
+        assert_eq!(skipped, [""; 0]);
         assert_eq!(
             fs::read_to_string(to.join("link")).expect("through the link"),
             "#!/bin/sh"
         );
-        assert_eq!(
-            (mode(&to.join("sub/run.sh")), mode(&to.join("sub"))),
-            (0o751, 0o555)
-        );
+        assert_eq!(mode(&to.join("sub/run.sh")), 0o751);
+        assert_eq!(mode(&to.join("sub")), 0o555);
     }
 
     #[test]
@@ -273,70 +382,70 @@ mod tests {
         fs::write(dir.path().join("sub/file"), "text").expect("written");
         let pipe = dir.path().join("sub/pipe");
         mkfifo(&pipe, Mode::S_IRWXU).expect("made");
-        let (tar, left_out) = pack(dir.path(), "/stage", "top").expect("packed");
-        assert_eq!(left_out, ["top/sub/pipe: neither a file nor a folder"]);
-        let mut archive = tar::Archive::new(&tar[..]);
-        let packed = archive
+
+        let packed = pack_into_new_dir(dir.path(), "/stage", "top").expect("packed");
+
+        assert_eq!(
+            packed.skipped,
+            ["top/sub/pipe: neither a file nor a folder"]
+        );
+        let names: Vec<PathBuf> = tar::Archive::new(&packed.tar[..])
             .entries()
             .expect("a tar")
-            .map(|e| e.expect("one").path().expect("a path").into_owned());
+            .map(|entry| {
+                entry
+                    .expect("an entry")
+                    .path()
+                    .expect("a path")
+                    .into_owned()
+            })
+            .collect();
         assert_eq!(
-            packed.collect::<Vec<_>>(),
+            names,
             ["stage", "stage/top", "stage/top/sub", "stage/top/sub/file"].map(PathBuf::from)
         );
-        for named in [&*pipe, Path::new("/dev/null")] {
-            assert_eq!(
-                pack(named, "/stage", "top")
-                    .expect_err("no file")
-                    .to_string(),
-                NEITHER
-            );
+
+        for special in [&*pipe, Path::new("/dev/null")] {
+            let error = pack_into_new_dir(special, "/stage", "top").expect_err("no file");
+            assert_eq!(error.to_string(), NOT_FILE_OR_FOLDER);
         }
     }
 
     #[test]
     fn a_file_is_read_as_far_as_it_is_long() {
         // a file in /proc has size 0 but contents: a header with a wrong size would break all later entries
-        let (tar, _) = pack(Path::new("/proc/self/status"), "/stage", "status").expect("packed");
-        let sizes = tar::Archive::new(&tar[..])
+        let packed =
+            pack_into_new_dir(Path::new("/proc/self/status"), "/stage", "status").expect("packed");
+
+        let sizes: Vec<u64> = tar::Archive::new(&packed.tar[..])
             .entries()
             .expect("a tar")
-            .map(|e| e.expect("one").size())
-            .collect::<Vec<_>>();
+            .map(|entry| entry.expect("an entry").size())
+            .collect();
         assert_eq!(sizes, [0, 0]);
     }
 
     #[test]
     fn what_is_neither_a_file_nor_a_link_is_not_replaced() {
         let dir = tempfile::tempdir().expect("a folder");
-        let there = dir.path().join("there");
-        let _bound = UnixListener::bind(&there).expect("bound");
-        for (kind, name, to) in [
-            (EntryType::Regular, "top", &*there),
-            (EntryType::Symlink, "top/there", dir.path()),
+        let socket = dir.path().join("socket");
+        let _listener = UnixListener::bind(&socket).expect("bound");
+
+        for (kind, name, link, to) in [
+            (EntryType::Regular, "top", None, &*socket),
+            (EntryType::Symlink, "top/socket", Some("a"), dir.path()),
         ] {
-            let mut tar = Builder::new(Vec::new());
-            let mut header = Header::new_gnu();
-            header.set_entry_type(kind);
-            header.set_mode(0o644);
-            header.set_size(0);
-            if kind == EntryType::Symlink {
-                tar.append_link(&mut header, name, "a").expect("added");
-            } else {
-                tar.append_data(&mut header, name, io::empty())
-                    .expect("added");
-            }
-            let refused = unpack(&tar.into_inner().expect("a tar")[..], to)
-                .expect_err("a socket")
-                .to_string();
-            assert_eq!(refused, format!("{} is no regular file", there.display()));
-            assert!(
-                there
-                    .symlink_metadata()
-                    .expect("there")
-                    .file_type()
-                    .is_socket()
+            let mut tar = builder();
+            append_unchecked(&mut tar, name, kind, link);
+
+            let error = unpack(&tar.into_inner().expect("a tar")[..], to).expect_err("a socket");
+
+            assert_eq!(
+                error.to_string(),
+                format!("{} is no regular file", socket.display())
             );
+            let metadata = socket.symlink_metadata().expect("there");
+            assert!(metadata.file_type().is_socket());
         }
     }
 
@@ -345,42 +454,29 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let outside = dir.path().join("outside");
         fs::write(&outside, "mine").expect("written");
-        let mut tar = Builder::new(Vec::new());
-        let mut add = |name: &str, kind: EntryType, link: Option<&str>| {
-            let mut header = Header::new_gnu();
-            header.set_entry_type(kind);
-            header.set_mode(0o644);
-            header.set_size(if link.is_none() { 4 } else { 0 });
-            // set by hand: the crate refuses such names
-            header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
-            if let Some(link) = link {
-                header.as_old_mut().linkname[..link.len()].copy_from_slice(link.as_bytes());
-            }
-            header.set_cksum();
-            tar.append(
-                &header,
-                if link.is_none() {
-                    &b"evil"[..]
-                } else {
-                    &b""[..]
-                },
-            )
-            .expect("added");
-        };
-        add("top/../../outside", EntryType::Regular, None);
-        add("/outside", EntryType::Regular, None);
-        add("top/up", EntryType::Symlink, Some("../outside"));
-        add("top/root", EntryType::Symlink, Some("/etc"));
-        add("top/hard", EntryType::Link, Some("../outside"));
-        add("top/pipe", EntryType::Fifo, Some(""));
-        add("top/there", EntryType::Symlink, Some("sub/fine"));
-        add("top/there", EntryType::Regular, None);
-        add("top/sub/fine", EntryType::Regular, None);
+
+        let mut tar = builder();
+        for (name, kind, link) in [
+            ("top/../../outside", EntryType::Regular, None),
+            ("/outside", EntryType::Regular, None),
+            ("top/up", EntryType::Symlink, Some("../outside")),
+            ("top/root", EntryType::Symlink, Some("/etc")),
+            ("top/hard", EntryType::Link, Some("../outside")),
+            ("top/pipe", EntryType::Fifo, Some("")),
+            ("top/there", EntryType::Symlink, Some("sub/fine")),
+            ("top/there", EntryType::Regular, None),
+            ("top/sub/fine", EntryType::Regular, None),
+        ] {
+            append_unchecked(&mut tar, name, kind, link);
+        }
+
         let to = dir.path().join("to");
         fs::create_dir(&to).expect("made");
         symlink(&outside, to.join("there")).expect("linked");
-        let left_out = unpack(&tar.into_inner().expect("a tar")[..], &to).expect("unpacked");
-        assert_eq!(left_out.len(), 6, "{left_out:#?}");
+
+        let skipped = unpack(&tar.into_inner().expect("a tar")[..], &to).expect("unpacked");
+
+        assert_eq!(skipped.len(), 6, "{skipped:#?}");
         assert_eq!(fs::read_to_string(&outside).expect("there"), "mine");
         assert_eq!(
             fs::read_to_string(to.join("sub/fine")).expect("there"),

@@ -22,24 +22,27 @@ pub const CAPABILITIES: &[&str] = &[
 ];
 
 /// Sets the options that systemd, containerd and a kubelet need.
-pub fn unprivileged(spec: &mut ContainerSpec, host: &Host) {
+pub(super) fn configure_kubernetes_node(spec: &mut ContainerSpec, host: &Host) {
     spec.unconfined = true;
-    spec.capabilities = CAPABILITIES.iter().map(|c| (*c).to_owned()).collect();
+    spec.capabilities = CAPABILITIES.iter().copied().map(str::to_owned).collect();
+
     // the kubelet watches it for out-of-memory kills, and exits if it does not exist
     spec.devices = vec!["/dev/kmsg".into()];
     spec.tmpfs = vec!["/tmp".into(), "/run".into()];
     // containerd cannot stack overlayfs on the engine's overlayfs
     spec.volumes = vec!["/var".into()];
+
     // on these file systems, the kubelet looks there for the device of its root, and exits if it does not exist
     if ["btrfs", "xfs", "zfs"].contains(&host.filesystem.as_str()) {
         spec.binds.push("/dev/mapper:/dev/mapper".into());
     }
+
     // systemd's signal for a clean shutdown
     spec.stop_signal = Some("SIGRTMIN+3".into());
 }
 
 /// Sets the options that etcd alone needs: no permissions, a volume for its data, and a first process that stays while etcd restarts.
-pub(super) fn etcd_alone(spec: &mut ContainerSpec) {
+pub(super) fn configure_etcd_node(spec: &mut ContainerSpec) {
     spec.entrypoint = vec![agent::PATH.into(), agent::COMMAND.into(), "--idle".into()];
     spec.volumes = vec![path::ETCD_DATA.into()];
     spec.stop_signal = Some("SIGTERM".into());
@@ -49,20 +52,19 @@ pub(super) fn etcd_alone(spec: &mut ContainerSpec) {
 mod tests {
     use super::*;
 
+    fn binds_on(filesystem: &str) -> Vec<String> {
+        let host = Host {
+            filesystem: filesystem.into(),
+            ..Host::default()
+        };
+        let mut spec = ContainerSpec::default();
+        configure_kubernetes_node(&mut spec, &host);
+        spec.binds
+    }
+
     #[test]
     fn the_kubelet_finds_the_device_of_its_root() {
-        let binds = |filesystem: &str| {
-            let mut spec = ContainerSpec::default();
-            unprivileged(
-                &mut spec,
-                &Host {
-                    filesystem: filesystem.into(),
-                    ..Host::default()
-                },
-            );
-            spec.binds
-        };
-        assert!(binds("extfs").is_empty());
-        assert_eq!(binds("xfs"), ["/dev/mapper:/dev/mapper"]);
+        assert!(binds_on("extfs").is_empty());
+        assert_eq!(binds_on("xfs"), ["/dev/mapper:/dev/mapper"]);
     }
 }

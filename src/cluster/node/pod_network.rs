@@ -14,28 +14,33 @@ use crate::engine::Archive;
 pub struct PodNetwork {
     /// The addresses of its own pods.
     pub range: Ipv4Net,
-    /// The range and the address of every other node.
-    pub routes: Vec<(Ipv4Net, Ipv4Addr)>,
+    /// One for every other node.
+    pub routes: Vec<PodRoute>,
+}
+
+/// The pods in `range` are reached through the node with the address `via`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PodRoute {
+    pub range: Ipv4Net,
+    pub via: Ipv4Addr,
 }
 
 impl PodNetwork {
     /// Adds the files that depend on the ranges.
     pub(super) fn add_files(&self, archive: &mut Archive) -> io::Result<()> {
-        archive.file(
-            path::POD_RANGE,
-            0o644,
-            format!("{}\n", self.range).as_bytes(),
-        )?;
-        archive.file(path::CNI, 0o644, self.conflist().as_bytes())?;
-        archive.file(path::NETWORK, 0o755, self.script().as_bytes())
+        let range = format!("{}\n", self.range);
+        archive.file(path::POD_RANGE, 0o644, range.as_bytes())?;
+        archive.file(path::CNI_CONFIG, 0o644, self.cni_config().as_bytes())?;
+        archive.file(path::NETWORK_SCRIPT, 0o755, self.script().as_bytes())
     }
 
     fn script(&self) -> String {
         let routes: Vec<String> = self
             .routes
             .iter()
-            .map(|(range, address)| format!("{range} via {address}"))
+            .map(|route| format!("{} via {}", route.range, route.via))
             .collect();
+
         include_str!("../../../images/node/network")
             .replace("@RANGE@", &self.range.to_string())
             .replace("@ROUTES@", &routes.join("\n"))
@@ -43,45 +48,55 @@ impl PodNetwork {
 
     /// A CNI network with addresses from a local range: it needs no download and no daemon. Packets are routed, not bridged: on a
     /// bridge, a pod reaches a Service on its own node only if the host has loaded `br_netfilter`.
-    fn conflist(&self) -> String {
-        let ipam = json!({"type": "host-local", "ranges": [[{"subnet": self.range.to_string()}]], "routes": [{"dst": "0.0.0.0/0"}]});
-        let plugins = json!([{"type": "ptp", "ipam": ipam}, {"type": "portmap", "capabilities": {"portMappings": true}}]);
-
-        format!(
-            "{:#}\n",
-            json!({"cniVersion": "1.0.0", "name": "pods", "plugins": plugins})
-        )
+    fn cni_config(&self) -> String {
+        let ipam = json!({
+            "type": "host-local",
+            "ranges": [[{"subnet": self.range.to_string()}]],
+            "routes": [{"dst": "0.0.0.0/0"}],
+        });
+        let config = json!({
+            "cniVersion": "1.0.0",
+            "name": "pods",
+            "plugins": [
+                {"type": "ptp", "ipam": ipam},
+                {"type": "portmap", "capabilities": {"portMappings": true}},
+            ],
+        });
+        format!("{config:#}\n")
     }
 }
 
 /// Adds the services that set the routes at each boot, and the `podCIDR` at each start of the kubelet.
 pub(super) fn add_services(archive: &mut Archive) -> io::Result<()> {
-    archive.file(
-        path::SET_POD_CIDR,
-        0o755,
-        include_bytes!("../../../images/node/set-pod-cidr"),
-    )?;
+    let set_pod_cidr = include_bytes!("../../../images/node/set-pod-cidr");
+    archive.file(path::SET_POD_CIDR_SCRIPT, 0o755, set_pod_cidr)?;
 
-    for (name, wanted_by, text) in [
-        (
-            "joinder-network.service",
-            "multi-user.target",
-            include_str!("../../../images/node/joinder-network.service"),
-        ),
-        (
-            "joinder-pod-cidr.service",
-            "kubelet.service",
-            include_str!("../../../images/node/joinder-pod-cidr.service"),
-        ),
-    ] {
-        let unit = format!("/etc/systemd/system/{name}");
-        archive.file(&unit, 0o644, text.as_bytes())?;
-        archive.link(
-            &format!("/etc/systemd/system/{wanted_by}.wants/{name}"),
-            &unit,
-        )?;
-    }
-    Ok(())
+    add_enabled_unit(
+        archive,
+        "joinder-network.service",
+        "multi-user.target",
+        include_str!("../../../images/node/joinder-network.service"),
+    )?;
+    add_enabled_unit(
+        archive,
+        "joinder-pod-cidr.service",
+        "kubelet.service",
+        include_str!("../../../images/node/joinder-pod-cidr.service"),
+    )
+}
+
+/// Adds a systemd unit, and the link that `systemctl enable` would make.
+fn add_enabled_unit(
+    archive: &mut Archive,
+    name: &str,
+    wanted_by: &str,
+    text: &str,
+) -> io::Result<()> {
+    let unit = format!("/etc/systemd/system/{name}");
+    let link = format!("/etc/systemd/system/{wanted_by}.wants/{name}");
+
+    archive.file(&unit, 0o644, text.as_bytes())?;
+    archive.link(&link, &unit)
 }
 
 #[cfg(test)]
@@ -92,8 +107,21 @@ mod tests {
 
     use super::*;
 
-    /// Runs the script in a folder, with `ip` and `nft` that print what they get. Returns that, and the pods' `resolv.conf`.
-    fn run_script(node_resolv_conf: &str) -> (String, String) {
+    struct ScriptResult {
+        /// What `ip` and `nft` were given.
+        commands: String,
+        pod_resolv_conf: String,
+    }
+
+    fn route_to_node(index: u8) -> PodRoute {
+        PodRoute {
+            range: Ipv4Net::new_assert(Ipv4Addr::new(172, 29, index, 0), 26),
+            via: Ipv4Addr::new(10, 213, 0, 10 + index),
+        }
+    }
+
+    /// Runs the script in a folder, with `ip` and `nft` that print what they get.
+    fn run_script(node_resolv_conf: &str) -> ScriptResult {
         let dir = tempfile::tempdir().expect("a folder");
         let ip = "if [ $2 = show ]; then echo 10.244.2.0/24 via 10.213.0.12; echo 172.29.2.0/26 via 10.213.0.12; else echo ip $*; fi";
         for (name, text) in [
@@ -108,19 +136,12 @@ mod tests {
 
         let network = PodNetwork {
             range: "172.29.1.0/26".parse().expect("a range"),
-            routes: [2, 3]
-                .map(|n| {
-                    (
-                        Ipv4Net::new_assert(Ipv4Addr::new(172, 29, n, 0), 26),
-                        Ipv4Addr::new(10, 213, 0, 10 + n),
-                    )
-                })
-                .into(),
+            routes: vec![route_to_node(2), route_to_node(3)],
         };
         let script = network
             .script()
             .replace("/etc/resolv.conf", "node.conf")
-            .replace(path::RESOLV, "pods.conf");
+            .replace(path::POD_RESOLV_CONF, "pods.conf");
         let path = format!("{}:/usr/bin:/bin", dir.path().display());
         let output = Command::new("sh")
             .args(["-c", &script])
@@ -130,15 +151,15 @@ mod tests {
             .expect("sh");
         assert!(output.status.success(), "{output:?}");
 
-        (
-            String::from_utf8_lossy(&output.stdout).into_owned(),
-            fs::read_to_string(dir.path().join("pods.conf")).expect("read"),
-        )
+        ScriptResult {
+            commands: String::from_utf8_lossy(&output.stdout).into_owned(),
+            pod_resolv_conf: fs::read_to_string(dir.path().join("pods.conf")).expect("read"),
+        }
     }
 
     #[test]
     fn every_other_node_gets_a_route() {
-        let (output, _) = run_script("");
+        let output = run_script("").commands;
 
         let commands: Vec<&str> = output
             .lines()
@@ -158,13 +179,13 @@ mod tests {
 
     #[test]
     fn pods_use_the_name_servers_of_their_node_unless_those_are_on_loopback() {
-        assert_eq!(
-            run_script("search lan\nnameserver 192.168.65.254\noptions ndots:0").1,
-            "nameserver 192.168.65.254\n"
-        );
+        let routable = run_script("search lan\nnameserver 192.168.65.254\noptions ndots:0");
+        assert_eq!(routable.pod_resolv_conf, "nameserver 192.168.65.254\n");
+
+        let loopback = run_script("nameserver 127.0.0.11");
         assert!(
-            run_script("nameserver 127.0.0.11")
-                .1
+            loopback
+                .pod_resolv_conf
                 .ends_with("nameserver 10.213.0.1\n")
         );
     }

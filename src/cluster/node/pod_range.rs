@@ -1,54 +1,45 @@
 //! Reads and changes the pods' range of an existing node.
 
+use std::io;
 use std::time::Duration;
 
 use ipnet::Ipv4Net;
 
-use super::boot::{BOOT, Node, NodeError, Result};
+use super::boot::BOOT_TIMEOUT;
+use super::connection::Node;
+use super::error::{NodeError, Result};
 use super::path;
 use super::pod_network::PodNetwork;
 use crate::agent::AgentError;
-use crate::engine::Archive;
+use crate::engine::{Archive, Tar};
 
 /// A kubelet registers its node within a second or two after kubeadm has ended.
 const POD_CIDR_TIMEOUT: Duration = Duration::from_secs(15);
 /// The service ends when the Node object has its range.
-const WAIT_FOR_POD_CIDR: &str =
+const WAIT_FOR_POD_CIDR_SCRIPT: &str =
     "while systemctl is-active --quiet joinder-pod-cidr; do sleep 0.1; done";
 
 impl Node {
     /// Replaces the pods' network, for each boot, and now if the node runs. The range must only change while the node has no pods.
-    ///
-    /// # Errors
-    /// The engine's or the agent's.
     pub async fn set_pod_network(&self, network: &PodNetwork) -> Result<()> {
-        let mut archive = Archive::default();
-        let tar = network
-            .add_files(&mut archive)
-            .and_then(|()| archive.finish());
-        self.runtime
-            .put(
-                &self.name,
-                tar.map_err(|source| NodeError::Files {
-                    node: self.name.clone(),
-                    source,
-                })?,
-            )
-            .await?;
+        let tar =
+            pack_network_files(network).map_err(|source| NodeError::files(&self.name, source))?;
+        self.runtime.put(&self.name, tar).await?;
 
-        if self.trouble().await?.is_none() {
-            self.run_quietly(&["sh", path::NETWORK], BOOT).await?;
+        let is_running = self.trouble().await?.is_none();
+        if is_running {
+            self.run_quietly(&["sh", path::NETWORK_SCRIPT], BOOT_TIMEOUT)
+                .await?;
         }
         Ok(())
     }
 
     /// The range of its pods; `None` in a node of a release that did not record it.
-    ///
-    /// # Errors
-    /// The engine's.
     pub async fn pod_range(&self) -> Result<Option<Ipv4Net>> {
-        let bytes = self.read_if_there(path::POD_RANGE).await?;
-        Ok(bytes.and_then(|bytes| String::from_utf8_lossy(&bytes).trim().parse().ok()))
+        let Some(bytes) = self.read_if_there(path::POD_RANGE).await? else {
+            return Ok(None);
+        };
+        Ok(String::from_utf8_lossy(&bytes).trim().parse().ok())
     }
 
     /// Waits until a node whose kubelet runs has set the `podCIDR` of its Node object.
@@ -56,8 +47,14 @@ impl Node {
     /// # Errors
     /// [`AgentError::Late`] if it is still trying.
     pub async fn wait_for_pod_cidr(&self) -> Result<(), AgentError> {
-        self.script(WAIT_FOR_POD_CIDR, &[], POD_CIDR_TIMEOUT)
-            .await
-            .map(drop)
+        self.script(WAIT_FOR_POD_CIDR_SCRIPT, &[], POD_CIDR_TIMEOUT)
+            .await?;
+        Ok(())
     }
+}
+
+fn pack_network_files(network: &PodNetwork) -> io::Result<Tar> {
+    let mut archive = Archive::default();
+    network.add_files(&mut archive)?;
+    archive.finish()
 }

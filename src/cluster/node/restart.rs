@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use super::boot::{BOOT, Node, NodeError, Result};
+use super::boot::{BOOT_TIMEOUT, boot_patience};
+use super::connection::Node;
+use super::error::{NodeError, Result};
 use crate::event::Role;
-use crate::sys::wait::{Attempt, Patience, wait};
+use crate::sys::wait::{Attempt, wait};
 
 impl Node {
     /// Stops the container, starts it again, and waits until containerd and the agent answer. With `grace` the container gets time to
@@ -19,68 +21,53 @@ impl Node {
         grace: Option<Duration>,
         stop: &CancellationToken,
     ) -> Result<String> {
-        let how = self.end(grace, stop).await?;
+        let end_state = self.end(grace, stop).await?;
         self.begin(stop).await?;
-        Ok(how)
+        Ok(end_state)
     }
 
     /// Stops the container as [`Node::restart`] does, and does not start it again.
-    ///
-    /// # Errors
-    /// As [`Node::restart`].
+    // RENAME: stop_container
     pub async fn end(&self, grace: Option<Duration>, stop: &CancellationToken) -> Result<String> {
         match grace {
             Some(grace) => self.runtime.stop(&self.name, grace).await?,
             None => self.runtime.signal(&self.name, "SIGKILL").await?,
         }
+
         // the engine ignores a start that comes before it has noticed the end
-        let patience = Patience {
-            limit: BOOT,
-            every: Duration::from_millis(50),
-            stop: stop.clone(),
-        };
-        let ended = wait(
-            format!("end of container {}", self.name),
-            &patience,
-            || async {
-                match self.trouble().await {
-                    Ok(Some(how)) => Attempt::Done(how),
-                    Ok(None) => Attempt::NotYet("it still runs".into()),
-                    Err(e) => Attempt::Never(e.to_string()),
-                }
-            },
-        );
-        ended.await.map_err(|wait| NodeError::Boot {
-            wait,
-            log: String::new(),
-        })
+        let condition = format!("end of container {}", self.name);
+        wait(condition, &boot_patience(stop), || self.poll_end_state())
+            .await
+            .map_err(|error| NodeError::Boot {
+                wait: error,
+                log: String::new(),
+            })
+    }
+
+    async fn poll_end_state(&self) -> Attempt<String> {
+        match self.trouble().await {
+            Ok(Some(end_state)) => Attempt::Done(end_state),
+            Ok(None) => Attempt::NotYet("it still runs".into()),
+            Err(error) => Attempt::Never(error.to_string()),
+        }
     }
 
     /// Starts a stopped container, and waits until containerd and the agent answer.
-    ///
-    /// # Errors
-    /// As [`Node::restart`].
+    // RENAME: start_container
     pub async fn begin(&self, stop: &CancellationToken) -> Result<()> {
         self.runtime.start(&self.name).await?;
-        self.renew(BOOT).await?;
-        if self.role == Role::Etcd {
-            return Ok(());
+        self.renew(BOOT_TIMEOUT).await?;
+
+        if self.role != Role::Etcd {
+            self.wait_for_containerd(stop).await?;
         }
-        self.until_containerd(stop).await
+        Ok(())
     }
 
-    /// Pauses the container.
-    ///
-    /// # Errors
-    /// The engine's.
     pub async fn pause(&self) -> Result<()> {
         Ok(self.runtime.pause(&self.name).await?)
     }
 
-    /// Resumes the container.
-    ///
-    /// # Errors
-    /// The engine's.
     pub async fn resume(&self) -> Result<()> {
         Ok(self.runtime.resume(&self.name).await?)
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::select_all;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -14,28 +15,33 @@ use crate::event::Event;
 use crate::state::Bus;
 
 /// Pause after a client ended unexpectedly.
-const AGAIN: Duration = Duration::from_secs(1);
+const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// Rate and size of the calls of all clients in a run.
 #[derive(Clone, Debug)]
+// RENAME: LoadSettings
 pub struct Pace {
-    /// Calls per second of a client that writes to etcd.
+    /// Of a client that writes to etcd.
+    // RENAME: writes_per_second
     pub writes: u32,
-    /// Calls per second of each other client.
+    /// Of each other client.
+    // RENAME: reads_per_second
     pub reads: u32,
     /// Bytes of a value.
     pub value_size: usize,
-    /// The run's id.
+    // RENAME: run_id
     pub run: String,
 }
 
 impl Pace {
     /// The prefix of all keys of the run.
+    // RENAME: key_prefix
     pub fn prefix(run: &str) -> String {
         format!("joinder/{run}/")
     }
 
-    /// How a client authenticates to the node's own member.
+    /// How a client authenticates to the node's member.
+    // RENAME: etcd_access
     pub fn access(node: &Node) -> EtcdAccess {
         // joinder has made the certificates of etcd alone itself
         if node.role == Role::Etcd {
@@ -50,174 +56,203 @@ impl Pace {
     }
 }
 
-/// What the clients share.
+/// The names of the nodes whose members are voters, by their last samples.
+pub(super) type Voters = BTreeSet<String>;
+
+/// What the clients of all nodes share.
 #[derive(Clone)]
-pub(super) struct Shared {
-    pub(super) pace: Pace,
+pub(super) struct ClientContext {
+    pub(super) settings: Pace,
     pub(super) events: Bus,
-    /// The nodes whose members were last seen as voters.
-    pub(super) voters: watch::Receiver<BTreeSet<String>>,
+    pub(super) voters: watch::Receiver<Voters>,
 }
 
-/// Publishes the set of voters each time it changes.
-pub(super) async fn count_voters(
+/// Sends the set of voters each time it changes.
+pub(super) async fn track_voters(
     events: Bus,
-    voters: watch::Sender<BTreeSet<String>>,
+    sender: watch::Sender<Voters>,
     stop: CancellationToken,
 ) {
-    let mut entry = events.subscribe();
+    let mut records = events.subscribe();
+    send_voters_if_changed(&events, &sender);
+
     loop {
-        let now = events.state(|state| state.cluster.voting());
-        voters.send_if_modified(|before| {
-            let changed = *before != now;
-            *before = now;
-            changed
-        });
-        loop {
-            let heard = tokio::select! {
-                () = stop.cancelled() => return,
-                heard = entry.recv() => heard,
-            };
-            match heard.map(|entry| entry.event) {
-                Some(Event::Member { .. }) => break,
-                Some(_) => {}
-                None => return,
-            }
+        let record = tokio::select! {
+            () = stop.cancelled() => return,
+            record = records.recv() => record,
+        };
+        let Some(record) = record else { return };
+
+        if matches!(record.event, Event::Member { .. }) {
+            send_voters_if_changed(&events, &sender);
         }
     }
+}
+
+fn send_voters_if_changed(events: &Bus, sender: &watch::Sender<Voters>) {
+    let current = events.state(|state| state.cluster.voting());
+    sender.send_if_modified(|voters| {
+        let is_changed = *voters != current;
+        *voters = current;
+        is_changed
+    });
 }
 
 /// Which clients run in a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Part {
-    /// None: its member is not a voter.
+enum ClientSet {
+    /// Its member is not a voter.
     None,
     /// A writer and a reader of its member.
-    Voter,
-    /// The same, and the only writer and reader that use the API server.
-    First,
+    Etcd,
+    /// The same, and the cluster's only writer and reader that use the API server.
+    EtcdAndApi,
 }
 
-fn part(voters: &BTreeSet<String>, node: &str) -> Part {
-    match voters.iter().position(|voter| voter == node) {
-        Some(0) => Part::First,
-        Some(_) => Part::Voter,
-        None => Part::None,
+impl ClientSet {
+    fn for_node(voters: &Voters, node: &str) -> Self {
+        match voters.iter().position(|voter| voter == node) {
+            Some(0) => Self::EtcdAndApi,
+            Some(_) => Self::Etcd,
+            None => Self::None,
+        }
     }
 }
 
 /// Runs the clients of one node while its member is a voter. If the agent is lost with its container, uses the next agent.
-pub(super) async fn drive(node: Arc<Node>, shared: Shared, stop: CancellationToken) {
-    let mut voters = shared.voters.clone();
-    let mut agents = node.agents();
+pub(super) async fn supervise_clients(
+    node: Arc<Node>,
+    context: ClientContext,
+    stop: CancellationToken,
+) {
+    let mut voters = context.voters.clone();
+    let mut agents = node.watch_agent();
     let mut last_refusal = None;
+
     loop {
-        let part = part(&voters.borrow_and_update(), &node.name);
+        let client_set = ClientSet::for_node(&voters.borrow_and_update(), &node.name);
         let agent = agents.borrow_and_update().clone();
-        let work = async {
-            match part {
-                Part::None => std::future::pending().await,
-                Part::Voter | Part::First => calls(&agent, &node, &shared, part).await,
-            }
-        };
-        // if the agent is lost, continue with the next one
-        let lost = tokio::select! {
+
+        let result = tokio::select! {
             () = stop.cancelled() => return,
-            changed = changed(&mut voters, &node.name, part) => if changed { false } else { return },
-            ended = work => {
-                // The observer reports a lost agent. A refusal may come again with each attempt, and is reported once.
-                if let Err(AgentError::Refused { why, .. }) = ended
-                    && last_refusal.as_ref() != Some(&why)
-                {
-                    shared.events.warn(format!("a client on {} has failed and is started again: {why}", node.name));
-                    last_refusal = Some(why);
-                }
-                true
-            }
+            changed = wait_for_other_client_set(&mut voters, &node.name, client_set) => match changed {
+                Ok(()) => continue,
+                Err(_) => return,
+            },
+            result = context.run_clients(&agent, &node, client_set) => result,
         };
+
+        // The observer reports a lost agent. A refusal may come again with each attempt, and is reported once.
+        if let Err(AgentError::Refused { why: refusal, .. }) = result
+            && last_refusal.as_ref() != Some(&refusal)
+        {
+            context.events.warn(format!(
+                "a client on {} has failed and is started again: {refusal}",
+                node.name
+            ));
+            last_refusal = Some(refusal);
+        }
+
         drop(agent);
-        if lost {
-            tokio::select! {
-                () = stop.cancelled() => return,
-                changed = agents.changed() => if changed.is_err() { return },
-                () = sleep(AGAIN) => {}
-            }
+        tokio::select! {
+            () = stop.cancelled() => return,
+            changed = agents.changed() => if changed.is_err() { return },
+            () = sleep(RESTART_DELAY) => {}
         }
     }
 }
 
-/// Waits until the node needs other clients; `false` if the voters are no longer counted.
-async fn changed(voters: &mut watch::Receiver<BTreeSet<String>>, node: &str, before: Part) -> bool {
+/// Fails when [`track_voters`] has ended.
+async fn wait_for_other_client_set(
+    voters: &mut watch::Receiver<Voters>,
+    node: &str,
+    current: ClientSet,
+) -> Result<(), watch::error::RecvError> {
     voters
-        .wait_for(|voters| part(voters, node) != before)
-        .await
-        .is_ok()
+        .wait_for(|voters| ClientSet::for_node(voters, node) != current)
+        .await?;
+    Ok(())
 }
 
-/// Runs the clients of one node until one of them ends.
-async fn calls(agent: &Agent, node: &Node, shared: &Shared, part: Part) -> Result<(), AgentError> {
-    let pace = &shared.pace;
-    let (etcd, prefix) = (Pace::access(node), Pace::prefix(&pace.run));
-    let load = |name: String, node: &str, rate: u32, client: Client| {
-        let from = shared
-            .events
-            .state(|state| state.cluster.history.next(&name));
-        Load {
-            name,
-            node: node.to_owned(),
-            every: Duration::from_secs(1) / rate.max(1),
-            from,
-            client,
+impl ClientContext {
+    /// Runs the clients of one node until one of them ends.
+    async fn run_clients(
+        &self,
+        agent: &Agent,
+        node: &Node,
+        client_set: ClientSet,
+    ) -> Result<(), AgentError> {
+        if client_set == ClientSet::None {
+            return std::future::pending().await;
         }
-    };
-    let index = u64::from(node.index);
-    let writer = Client::Writer {
-        etcd: etcd.clone(),
-        prefix: prefix.clone(),
-        index,
-        value_size: pace.value_size,
-    };
-    let mut all = vec![
-        load(
-            format!("writer {}", node.name),
-            &node.name,
-            pace.writes,
-            writer,
-        ),
-        load(
-            format!("reader {}", node.name),
-            &node.name,
-            pace.reads,
-            Client::Reader { etcd, prefix },
-        ),
-    ];
-    if part == Part::First && node.role == Role::ControlPlane {
-        let config_map = format!("joinder-{}", pace.run);
+
+        let mut loads = Vec::from(self.etcd_loads(node));
+        if client_set == ClientSet::EtcdAndApi && node.role == Role::ControlPlane {
+            loads.extend(self.api_loads());
+        }
+
+        let clients = loads
+            .into_iter()
+            .map(|load| Box::pin(self.publish_calls(agent, load)));
+        let (first_result, _, _) = select_all(clients).await;
+        first_result
+    }
+
+    fn etcd_loads(&self, node: &Node) -> [Load; 2] {
+        let name = &node.name;
+        let etcd = Pace::access(node);
+        let prefix = Pace::prefix(&self.settings.run);
+
+        let writer = Client::Writer {
+            etcd: etcd.clone(),
+            prefix: prefix.clone(),
+            index: u64::from(node.index),
+            value_size: self.settings.value_size,
+        };
+        let reader = Client::Reader { etcd, prefix };
+        [
+            self.load(format!("writer {name}"), name, self.settings.writes, writer),
+            self.load(format!("reader {name}"), name, self.settings.reads, reader),
+        ]
+    }
+
+    fn api_loads(&self) -> [Load; 2] {
+        let config_map = format!("joinder-{}", self.settings.run);
+
         let writer = Client::ApiWriter {
             config_map: config_map.clone(),
         };
-        all.push(load("api-writer".into(), "", pace.reads, writer));
-        all.push(load(
-            "api-reader".into(),
-            "",
-            pace.reads,
-            Client::ApiReader { config_map },
-        ));
+        let reader = Client::ApiReader { config_map };
+        [
+            self.load("api-writer".into(), "", self.settings.reads, writer),
+            self.load("api-reader".into(), "", self.settings.reads, reader),
+        ]
     }
-    let each = all
-        .into_iter()
-        .map(|load| Box::pin(follow(agent, load, shared)));
-    futures_util::future::select_all(each).await.0
-}
 
-/// Publishes the calls of one client until it ends. Returns the agent's error if that has ended it.
-async fn follow(agent: &Agent, load: Load, shared: &Shared) -> Result<(), AgentError> {
-    let mut replies = agent.call(Call::Load { load });
-    loop {
-        match replies.next().await? {
-            CallResult::Called { call } => drop(shared.events.publish(Event::Called { call })),
-            reply if reply.is_last() => return Ok(()),
-            _ => {}
+    /// A client that is started again continues to number its calls where it ended. `node` is empty if it calls no certain node.
+    fn load(&self, name: String, node: &str, calls_per_second: u32, client: Client) -> Load {
+        let next_call = self.events.state(|state| state.cluster.history.next(&name));
+
+        Load {
+            name,
+            node: node.to_owned(),
+            every: Duration::from_secs(1) / calls_per_second.max(1),
+            from: next_call,
+            client,
+        }
+    }
+
+    /// Publishes the calls of one client until it ends. Returns the agent's error if that has ended it.
+    async fn publish_calls(&self, agent: &Agent, load: Load) -> Result<(), AgentError> {
+        let mut replies = agent.call(Call::Load { load });
+        loop {
+            match replies.next().await? {
+                CallResult::Called { call } => {
+                    self.events.publish(Event::Called { call });
+                }
+                reply if reply.is_last() => return Ok(()),
+                _ => {}
+            }
         }
     }
 }
@@ -227,9 +262,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pair_through_the_api_server_runs_once() {
-        let voters: BTreeSet<String> = ["cp-1", "cp-2"].map(str::to_owned).into();
-        let parts = ["cp-1", "cp-2", "cp-3"].map(|node| part(&voters, node));
-        assert_eq!(parts, [Part::First, Part::Voter, Part::None]);
+    fn only_the_first_voter_runs_the_clients_of_the_api_server() {
+        let voters: Voters = ["cp-1", "cp-2"].map(str::to_owned).into();
+
+        let client_sets = ["cp-1", "cp-2", "cp-3"].map(|node| ClientSet::for_node(&voters, node));
+
+        assert_eq!(
+            client_sets,
+            [ClientSet::EtcdAndApi, ClientSet::Etcd, ClientSet::None]
+        );
     }
 }

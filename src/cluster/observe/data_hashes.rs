@@ -13,87 +13,110 @@ use crate::state::Bus;
 use crate::sys::clock::Stamp;
 use crate::sys::lock;
 
-/// Timeout of one member's answer.
-const ASK: Duration = Duration::from_secs(4);
+const HASH_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The observed nodes, by name.
-pub(super) type Watched = Arc<Mutex<BTreeMap<String, Arc<Node>>>>;
+pub(super) type SharedNodes = Arc<Mutex<BTreeMap<String, Arc<Node>>>>;
 
-/// Asks each answering member for its hash at the newest revision of the first one. If they differ, asks once more: a compaction
-/// explains one difference, but not two. Other members are not asked, since their timeouts would delay the next task. Not while there is a
-/// learner: it has no hash to compare, and computing hashes reads the whole store of the others.
-pub(super) async fn compare(nodes: &Watched, events: &Bus) {
-    let (learning, answering) =
+/// The hash of a member's data between two revisions.
+struct DataHash {
+    revision: u64,
+    compacted_revision: u64,
+    hash: u32,
+}
+
+/// Asks each answering member for its hash at the newest revision of the first one. Other members are not asked, since their
+/// timeouts would delay the next task.
+pub(super) async fn compare(nodes: &SharedNodes, events: &Bus) {
+    let (has_learner, answering) =
         events.state(|state| (state.cluster.learning(), state.cluster.answering()));
-    if !learning && !round(nodes, &answering, events).await {
-        round(nodes, &answering, events).await;
+    // a learner has no hash to compare, and computing hashes reads the whole store of the others
+    if has_learner {
+        return;
+    }
+
+    let are_equal = compare_once(nodes, &answering, events).await;
+    // a compaction explains one difference, but not two
+    if !are_equal {
+        compare_once(nodes, &answering, events).await;
     }
 }
 
-/// Are the hashes equal, as far as can be seen?
-async fn round(nodes: &Watched, answering: &BTreeSet<String>, events: &Bus) -> bool {
-    let mut nodes: Vec<Arc<Node>> = lock(nodes)
+/// Returns `false` only if two comparable hashes differ.
+async fn compare_once(nodes: &SharedNodes, answering: &BTreeSet<String>, events: &Bus) -> bool {
+    let mut remaining: Vec<Arc<Node>> = lock(nodes)
         .values()
         .filter(|node| answering.contains(&node.name))
         .cloned()
         .collect();
-    // a single hash has nothing to be compared with
-    let mut first = None;
-    while first.is_none() && nodes.len() > 1 {
-        first = ask(&nodes.remove(0), None, events).await;
-    }
-    let Some((revision, compacted, hash)) = first else {
-        return true;
+
+    let reference = loop {
+        // a single hash has nothing to be compared with
+        if remaining.len() < 2 {
+            return true;
+        }
+        let node = remaining.remove(0);
+        if let Some(hash) = fetch_hash(&node, None, events).await {
+            break hash;
+        }
     };
-    let others = join_all(nodes.iter().map(|node| ask(node, Some(revision), events))).await;
-    let hashes: BTreeSet<u32> = others
+
+    let requests = remaining
+        .iter()
+        .map(|node| fetch_hash(node, Some(reference.revision), events));
+    let others = join_all(requests).await;
+    others
         .into_iter()
         .flatten()
-        .filter(|other| other.1 == compacted)
-        .map(|other| other.2)
-        .chain([hash])
-        .collect();
-    hashes.len() == 1
+        .filter(|other| other.compacted_revision == reference.compacted_revision)
+        .all(|other| other.hash == reference.hash)
 }
 
-/// One member's revision, compacted revision and hash; `None` from a learner, or without an answer.
-async fn ask(node: &Node, revision: Option<u64>, events: &Bus) -> Option<(u64, u64, u32)> {
-    let (seen, notice) = match node
-        .agent()
-        .ask(
-            Call::DataHash {
-                etcd: node.etcd(),
-                revision,
-            },
-            ASK,
-        )
-        .await
-    {
-        Ok(CallResult::Noticed { seen, notice }) => (seen, notice),
-        Ok(_) => return None,
-        Err(e) => {
-            let notice = Notice::NoDataHash { why: e.to_string() };
+/// Asks one member for its hash, and publishes the hash or the error. `None` from a learner, or without an answer.
+async fn fetch_hash(node: &Node, revision: Option<u64>, events: &Bus) -> Option<DataHash> {
+    let call = Call::DataHash {
+        etcd: node.etcd(),
+        revision,
+    };
+
+    match node.agent().ask(call, HASH_TIMEOUT).await {
+        Ok(CallResult::Noticed { seen, notice }) => {
+            let hash = DataHash::from_notice(&notice)?;
+            events.publish(Event::Noticed {
+                node: node.name.clone(),
+                seen,
+                notice,
+            });
+            Some(hash)
+        }
+        Ok(_) => None,
+        Err(error) => {
             events.publish(Event::Noticed {
                 node: node.name.clone(),
                 seen: Stamp::now(),
-                notice,
+                notice: Notice::NoDataHash {
+                    why: error.to_string(),
+                },
             });
-            return None;
+            None
         }
-    };
-    let Notice::DataHash {
-        revision,
-        compacted,
-        hash,
-        ..
-    } = notice
-    else {
-        return None;
-    };
-    events.publish(Event::Noticed {
-        node: node.name.clone(),
-        seen,
-        notice,
-    });
-    Some((revision, compacted, hash))
+    }
+}
+
+impl DataHash {
+    fn from_notice(notice: &Notice) -> Option<Self> {
+        match *notice {
+            Notice::DataHash {
+                revision,
+                compacted,
+                hash,
+                ..
+            } => Some(Self {
+                revision,
+                compacted_revision: compacted,
+                hash,
+            }),
+            _ => None,
+        }
+    }
 }

@@ -1,6 +1,7 @@
-//! Starts samplers in each node, and publishes what they see.
+//! Starts samplers in each node, and publishes their samples.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,9 +10,8 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::clients::{self, Pace, Shared};
-use super::data_hashes;
-use super::data_hashes::Watched;
+use super::clients::{ClientContext, Pace, Voters, supervise_clients, track_voters};
+use super::data_hashes::{self, SharedNodes};
 use crate::agent::{Agent, AgentError, Call, CallResult};
 use crate::cluster::node::Node;
 use crate::event::{Event, Moment, NodeChange};
@@ -20,74 +20,93 @@ use crate::sys::clock::Stamp;
 use crate::sys::lock;
 use crate::sys::wait::extended;
 
-/// Time between two samples of a member; the shorter time applies while there is a learner or an unstarted member.
-const EVERY: Duration = Duration::from_millis(100);
-const BUSY: Duration = Duration::from_millis(50);
+/// Time between two samples of a member.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+/// The same while there is a learner or an unstarted member.
+const JOIN_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// Time between two measurements of CPU, memory and metrics.
-const METER: Duration = Duration::from_secs(1);
-/// Interval between two comparisons of the members' data.
-const COMPARE: Duration = Duration::from_secs(10);
+const USAGE_INTERVAL: Duration = Duration::from_secs(1);
+/// Time between two comparisons of the members' data.
+const DATA_COMPARISON_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The running samplers. Dropping it ends them.
 pub struct Observer {
-    samplers: JoinSet<()>,
+    tasks: JoinSet<()>,
     events: Bus,
     stop: CancellationToken,
-    nodes: Watched,
-    /// Each node by its name, and what stops its samplers.
-    each: BTreeMap<String, (Arc<Node>, CancellationToken)>,
-    /// What joinder's own clients share, if they run.
-    clients: Option<Shared>,
+    nodes: BTreeMap<String, ObservedNode>,
+    /// The same nodes, for the task that compares their data.
+    shared_nodes: SharedNodes,
+    /// `None` until joinder's clients are started.
+    clients: Option<ClientContext>,
+}
+
+struct ObservedNode {
+    node: Arc<Node>,
+    /// Ends its samplers and its clients.
+    stop: CancellationToken,
 }
 
 impl Observer {
     /// Observes these nodes and their etcd members, whether they are running yet or not.
     pub fn start<'a>(nodes: impl IntoIterator<Item = &'a Arc<Node>>, events: &Bus) -> Self {
-        let mut this = Self {
-            samplers: JoinSet::new(),
+        let mut observer = Self {
+            tasks: JoinSet::new(),
             events: events.clone(),
             stop: CancellationToken::new(),
-            each: BTreeMap::new(),
-            nodes: Watched::default(),
+            nodes: BTreeMap::new(),
+            shared_nodes: SharedNodes::default(),
             clients: None,
         };
-        nodes.into_iter().for_each(|node| this.add(node));
-        this.samplers.spawn(compare(
-            this.nodes.clone(),
-            this.events.clone(),
-            this.stop.clone(),
+
+        for node in nodes {
+            observer.add(node);
+        }
+        observer.tasks.spawn(compare_data_regularly(
+            observer.shared_nodes.clone(),
+            events.clone(),
+            observer.stop.clone(),
         ));
-        this
+        observer
     }
 
     /// Observes one more node.
+    // RENAME: add_node
     pub fn add(&mut self, node: &Arc<Node>) {
         let stop = self.stop.child_token();
-        self.each
-            .insert(node.name.clone(), (node.clone(), stop.clone()));
-        lock(&self.nodes).insert(node.name.clone(), node.clone());
+        let observed = ObservedNode {
+            node: node.clone(),
+            stop: stop.clone(),
+        };
+        self.nodes.insert(node.name.clone(), observed);
+        lock(&self.shared_nodes).insert(node.name.clone(), node.clone());
+
         if node.role.has_member() {
-            self.samplers.spawn(watch_node(
-                node.clone(),
-                self.events.clone(),
-                stop.clone(),
-                true,
-            ));
-            if let Some(shared) = &self.clients {
-                self.samplers
-                    .spawn(clients::drive(node.clone(), shared.clone(), stop.clone()));
+            self.spawn_sampler(Sampler::Member, node, &stop);
+            if let Some(context) = &self.clients {
+                self.tasks.spawn(supervise_clients(
+                    node.clone(),
+                    context.clone(),
+                    stop.clone(),
+                ));
             }
         }
-        self.samplers
-            .spawn(watch_node(node.clone(), self.events.clone(), stop, false));
+        self.spawn_sampler(Sampler::Usage, node, &stop);
+    }
+
+    fn spawn_sampler(&mut self, sampler: Sampler, node: &Arc<Node>, stop: &CancellationToken) {
+        self.tasks
+            .spawn(sampler.supervise(node.clone(), self.events.clone(), stop.clone()));
     }
 
     /// Stops observing a node that will be removed; earlier samples stay.
+    // RENAME: remove_node
     pub fn forget(&mut self, node: &str) {
-        if let Some((_, stop)) = self.each.remove(node) {
-            stop.cancel();
+        if let Some(observed) = self.nodes.remove(node) {
+            observed.stop.cancel();
         }
-        lock(&self.nodes).remove(node);
+        lock(&self.shared_nodes).remove(node);
+
         self.events.publish(Event::NodeChanged {
             node: node.to_owned(),
             change: NodeChange::Removed,
@@ -96,113 +115,176 @@ impl Observer {
 
     /// Compares the hashes of all voters' data, unless there is a learner.
     pub async fn compare_data(&self) {
-        data_hashes::compare(&self.nodes, &self.events).await;
+        data_hashes::compare(&self.shared_nodes, &self.events).await;
     }
 
     /// Starts joinder's own clients on every node whose member is a voter, also on later ones.
-    pub fn load(&mut self, pace: Pace) {
-        let (tell, voters) = watch::channel(BTreeSet::new());
-        let shared = Shared {
-            pace,
+    // RENAME: start_clients
+    pub fn load(&mut self, settings: Pace) {
+        let (sender, voters) = watch::channel(Voters::new());
+        self.tasks
+            .spawn(track_voters(self.events.clone(), sender, self.stop.clone()));
+
+        let context = ClientContext {
+            settings,
             events: self.events.clone(),
             voters,
         };
-        self.samplers.spawn(clients::count_voters(
-            self.events.clone(),
-            tell,
-            self.stop.clone(),
-        ));
-        for (node, stop) in self
-            .each
-            .values()
-            .filter(|(node, _)| node.role.has_member())
-        {
-            self.samplers
-                .spawn(clients::drive(node.clone(), shared.clone(), stop.clone()));
+        for ObservedNode { node, stop } in self.nodes.values() {
+            if node.role.has_member() {
+                self.tasks.spawn(supervise_clients(
+                    node.clone(),
+                    context.clone(),
+                    stop.clone(),
+                ));
+            }
         }
-        self.clients = Some(shared);
+        self.clients = Some(context);
     }
 
     /// Reads the state of the cluster without a copy.
-    pub fn look<T>(&self, at: impl FnOnce(&ClusterState) -> T) -> T {
-        self.events.state(|state| at(&state.cluster))
+    // RENAME: read_state
+    pub fn look<T>(&self, read: impl FnOnce(&ClusterState) -> T) -> T {
+        self.events.state(|state| read(&state.cluster))
     }
 
     /// Has a member of this node been promoted since then?
+    // RENAME: was_promoted_since
     pub fn promoted(&self, node: &str, since: Stamp) -> bool {
         self.look(|cluster| {
-            let lives = cluster.lives.values().filter(|life| life.is_on(node));
-            lives
-                .filter_map(|life| life.sight(Moment::Promoted))
-                .any(|sight| sight.at >= since)
+            cluster
+                .lives
+                .values()
+                .filter(|member| member.is_on(node))
+                .filter_map(|member| member.sight(Moment::Promoted))
+                .any(|promotion| promotion.at >= since)
         })
     }
 
     /// Stops the samplers and waits for them.
     pub async fn stop(mut self) {
         self.stop.cancel();
-        while self.samplers.join_next().await.is_some() {}
+        while self.tasks.join_next().await.is_some() {}
         self.events.report_open_joins();
     }
 }
 
-/// Compares the data at regular intervals.
-async fn compare(nodes: Watched, events: Bus, stop: CancellationToken) {
+async fn compare_data_regularly(nodes: SharedNodes, events: Bus, stop: CancellationToken) {
     loop {
+        let next_comparison = async {
+            sleep(DATA_COMPARISON_INTERVAL).await;
+            data_hashes::compare(&nodes, &events).await;
+        };
         tokio::select! {
             () = stop.cancelled() => return,
-            () = async { sleep(COMPARE).await; data_hashes::compare(&nodes, &events).await; } => {}
+            () = next_comparison => {}
         }
     }
 }
 
-/// Follows a node: its member, or what it uses. If the agent is lost with its container, continues with the next one.
-async fn watch_node(node: Arc<Node>, events: Bus, stop: CancellationToken, member: bool) {
-    let mut agents = node.agents();
-    loop {
-        let agent = agents.borrow_and_update().clone();
-        let why = tokio::select! {
-            () = stop.cancelled() => return,
-            why = sample(&agent, &node, &events), if member => why,
-            why = measure(&agent, &node, &events), if !member => why,
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sampler {
+    /// The status and the member list of the node's etcd member.
+    Member,
+    /// CPU, memory, etcd's metrics, and notices from logs.
+    Usage,
+}
+
+impl Sampler {
+    /// Runs it in a node. If the agent is lost with its container, continues with the next one.
+    async fn supervise(self, node: Arc<Node>, events: Bus, stop: CancellationToken) {
+        let mut agents = node.watch_agent();
+        loop {
+            let agent = agents.borrow_and_update().clone();
+            let Err(error) = tokio::select! {
+                () = stop.cancelled() => return,
+                result = self.run(&agent, &node, &events) => result,
+            };
+            drop(agent);
+            self.report_end(error, &node, &events);
+
+            tokio::select! {
+                () = stop.cancelled() => return,
+                changed = agents.changed() => if changed.is_err() { return },
+            }
+        }
+    }
+
+    async fn run(self, agent: &Agent, node: &Node, events: &Bus) -> Result<Infallible, AgentError> {
+        match self {
+            Self::Member => publish_member_samples(agent, node, events).await,
+            Self::Usage => publish_usage_samples(agent, node, events).await,
+        }
+    }
+
+    fn report_end(self, error: AgentError, node: &Node, events: &Bus) {
+        let reason = match error {
+            AgentError::Refused { why: reason, .. } => reason,
+            other => other.to_string(),
         };
-        drop(agent);
+
         events.publish(Event::NodeChanged {
             node: node.name.clone(),
-            change: NodeChange::AgentLost { why: why.clone() },
+            change: NodeChange::AgentLost {
+                why: reason.clone(),
+            },
         });
-        if member {
+        if self == Self::Member {
             events.warn(format!(
-                "{} is not watched until it is back: {why}",
+                "{} is not watched until it is back: {reason}",
                 node.name
             ));
         }
-        tokio::select! {
-            () = stop.cancelled() => return,
-            changed = agents.changed() => if changed.is_err() { return },
+    }
+}
+
+async fn publish_member_samples(
+    agent: &Agent,
+    node: &Node,
+    events: &Bus,
+) -> Result<Infallible, AgentError> {
+    let mut replies = agent.call(Call::Watch {
+        etcd: node.etcd(),
+        every: slowed_down(SAMPLE_INTERVAL),
+        busy: slowed_down(JOIN_SAMPLE_INTERVAL),
+    });
+
+    loop {
+        if let CallResult::Sample { sample } = replies.next().await? {
+            events.publish(Event::Etcd {
+                node: node.name.clone(),
+                sample,
+            });
         }
     }
 }
 
-/// Publishes what one agent measures and notices; returns why that ended.
-async fn measure(agent: &Agent, node: &Node, events: &Bus) -> String {
-    let log = node.etcd_log().map(str::to_owned);
-    let node = node.name.clone();
+/// An interval with `--patience`: on a slow machine, samples would take the time that the cluster needs.
+fn slowed_down(interval: Duration) -> Duration {
+    extended(interval).min(USAGE_INTERVAL / 2)
+}
+
+async fn publish_usage_samples(
+    agent: &Agent,
+    node: &Node,
+    events: &Bus,
+) -> Result<Infallible, AgentError> {
     let mut replies = agent.call(Call::Meter {
-        node: node.clone(),
-        every: METER,
-        log,
+        node: node.name.clone(),
+        every: USAGE_INTERVAL,
+        log: node.etcd_log().map(str::to_owned),
     });
+
     loop {
-        match replies.next().await {
-            Ok(CallResult::Metered {
+        match replies.next().await? {
+            CallResult::Metered {
                 seen,
                 used,
                 metrics,
-            }) => {
+            } => {
                 for (component, usage) in used {
                     events.publish(Event::Used {
-                        node: node.clone(),
+                        node: node.name.clone(),
                         component,
                         seen,
                         usage,
@@ -210,42 +292,20 @@ async fn measure(agent: &Agent, node: &Node, events: &Bus) -> String {
                 }
                 if let Some(metrics) = metrics {
                     events.publish(Event::Metrics {
-                        node: node.clone(),
+                        node: node.name.clone(),
                         seen,
                         metrics,
                     });
                 }
             }
-            Ok(CallResult::Noticed { seen, notice }) => drop(events.publish(Event::Noticed {
-                node: node.clone(),
-                seen,
-                notice,
-            })),
-            Ok(_) => {}
-            Err(AgentError::Refused { why, .. }) => return why,
-            Err(error) => return error.to_string(),
-        }
-    }
-}
-
-/// Publishes the samples of one agent; returns why they ended.
-async fn sample(agent: &Agent, node: &Node, events: &Bus) -> String {
-    // on a slow machine, samples would take the time that the cluster needs
-    let pace = |usual| extended(usual).min(METER / 2);
-    let mut replies = agent.call(Call::Watch {
-        etcd: node.etcd(),
-        every: pace(EVERY),
-        busy: pace(BUSY),
-    });
-    loop {
-        match replies.next().await {
-            Ok(CallResult::Sample { sample }) => drop(events.publish(Event::Etcd {
-                node: node.name.clone(),
-                sample,
-            })),
-            Err(AgentError::Refused { why, .. }) => return why,
-            Ok(_) => {}
-            Err(e) => return e.to_string(),
+            CallResult::Noticed { seen, notice } => {
+                events.publish(Event::Noticed {
+                    node: node.name.clone(),
+                    seen,
+                    notice,
+                });
+            }
+            _ => {}
         }
     }
 }

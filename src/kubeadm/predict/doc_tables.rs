@@ -5,25 +5,32 @@ use std::time::Duration;
 use super::{Prediction, RULES};
 use crate::event::{Before, Limits, Own};
 
-fn predict(before: &Before) -> Result<Prediction, String> {
-    super::predict(Vec::new(), before.clone())
+#[derive(Clone, Copy)]
+struct Versions {
+    kubeadm: &'static str,
+    etcd: &'static str,
 }
 
-/// kubeadm and etcd of the two releases.
-const NEW: (&str, &str) = ("v1.36.3", "3.6.16");
-const OLD: (&str, &str) = ("v1.34.4", "3.6.5");
+const NEW: Versions = Versions {
+    kubeadm: "v1.36.3",
+    etcd: "3.6.16",
+};
+const OLD: Versions = Versions {
+    kubeadm: "v1.34.4",
+    etcd: "3.6.5",
+};
 
 /// As the workflows in `workflows/oracle` set them, so that a row takes one or two minutes.
-const SHORT: Limits = Limits {
+const SHORT_TIMEOUTS: Limits = Limits {
     etcd_api_call: Duration::from_secs(30),
     tls_bootstrap: Duration::from_mins(1),
     discovery: Duration::from_mins(1),
 };
 
-fn base(voters: usize, down: usize) -> Before {
+fn cluster(voters: usize, down: usize) -> Before {
     Before {
-        kubeadm: NEW.0.into(),
-        etcd: NEW.1.into(),
+        kubeadm: NEW.kubeadm.into(),
+        etcd: NEW.etcd.into(),
         voters,
         down,
         stale: 0,
@@ -32,134 +39,154 @@ fn base(voters: usize, down: usize) -> Before {
         no_space: false,
         joiners: 1,
         at_once: true,
-        limits: SHORT,
+        limits: SHORT_TIMEOUTS,
     }
 }
 
-/// Each situation by its name.
-fn situations() -> Vec<(&'static str, Before)> {
-    let wiped = |learner, followed, in_sync| Own::Wiped {
-        learner,
-        followed: Some(followed),
-        in_sync: Some(in_sync),
+fn predict(before: &Before) -> Result<Prediction, String> {
+    super::predict(Vec::new(), before.clone())
+}
+
+fn predict_with(before: &Before, versions: Versions) -> Result<Prediction, String> {
+    predict(&Before {
+        kubeadm: versions.kubeadm.into(),
+        etcd: versions.etcd.into(),
+        ..before.clone()
+    })
+}
+
+/// A row of the table of situations.
+struct Row {
+    name: &'static str,
+    /// The workflow in `workflows/oracle` that runs it, with its case.
+    workflow: &'static str,
+    before: Before,
+}
+
+fn row(name: &'static str, workflow: &'static str, before: Before) -> Row {
+    Row {
+        name,
+        workflow,
+        before,
+    }
+}
+
+/// The joining node is a member, but has lost its data.
+fn with_wiped_member(before: Before, learner: bool, followed: bool, in_sync: bool) -> Before {
+    Before {
+        own: Own::Wiped {
+            learner,
+            followed: Some(followed),
+            in_sync: Some(in_sync),
+        },
+        ..before
+    }
+}
+
+fn rows() -> Vec<Row> {
+    let stale_learner = Before {
+        stale: 1,
+        ..cluster(1, 0)
     };
-    let own = |voters, down, own| Before {
-        own,
-        ..base(voters, down)
+    let stale_learner_of_two = Before {
+        limit: 2,
+        ..stale_learner.clone()
     };
-    let queue = Limits {
-        etcd_api_call: Duration::from_secs(7),
-        ..SHORT
+    let unnamed_learner = Before {
+        own: Own::Unstarted,
+        ..cluster(1, 0)
     };
+    let no_space = Before {
+        no_space: true,
+        ..cluster(1, 0)
+    };
+    let mut queue = Before {
+        joiners: 3,
+        ..cluster(1, 0)
+    };
+    queue.limits.etcd_api_call = Duration::from_secs(7);
+
     vec![
-        ("one", base(1, 0)),
-        ("three", base(3, 0)),
-        ("three-one-down", base(3, 1)),
-        ("four-one-down", base(4, 1)),
-        ("five-one-down", base(5, 1)),
-        ("five-two-down", base(5, 2)),
-        ("three-two-down", base(3, 2)),
-        (
+        row("one", "healthy --case voters=1", cluster(1, 0)),
+        row("three", "healthy --case voters=3", cluster(3, 0)),
+        row("three-one-down", "one-down --case voters=3", cluster(3, 1)),
+        row("four-one-down", "one-down --case voters=4", cluster(4, 1)),
+        row("five-one-down", "one-down --case voters=5", cluster(5, 1)),
+        row("five-two-down", "two-down --case voters=5", cluster(5, 2)),
+        row("three-two-down", "two-down --case voters=3", cluster(3, 2)),
+        row(
             "stale-learner",
-            Before {
-                stale: 1,
-                ..base(1, 0)
-            },
+            "stale-learner --case limit=1",
+            stale_learner,
         ),
-        (
+        row(
             "stale-learner-of-two",
-            Before {
-                stale: 1,
-                limit: 2,
-                ..base(1, 0)
-            },
+            "stale-learner --case limit=2",
+            stale_learner_of_two,
         ),
-        ("own-unnamed", own(1, 0, Own::Unstarted)),
-        ("own-learner", own(1, 0, wiped(true, true, true))),
-        ("own-learner-behind", own(1, 0, wiped(true, true, false))),
-        ("own-learner-of-three", own(3, 0, wiped(true, true, true))),
-        ("own-voter", own(3, 1, wiped(false, true, true))),
-        ("own-voter-new-leader", own(3, 1, wiped(false, false, true))),
-        (
-            "no-space",
-            Before {
-                no_space: true,
-                ..base(1, 0)
-            },
+        row("own-unnamed", "own-unnamed", unnamed_learner),
+        row(
+            "own-learner",
+            "own-learner --case row=own-learner",
+            with_wiped_member(cluster(1, 0), true, true, true),
         ),
-        (
-            "queue",
-            Before {
-                joiners: 3,
-                limits: queue,
-                ..base(1, 0)
-            },
+        row(
+            "own-learner-behind",
+            "own-learner --case row=own-learner-behind",
+            with_wiped_member(cluster(1, 0), true, true, false),
         ),
+        row(
+            "own-learner-of-three",
+            "own-learner --case row=own-learner-of-three",
+            with_wiped_member(cluster(3, 0), true, true, true),
+        ),
+        row(
+            "own-voter",
+            "own-voter --case leader=same",
+            with_wiped_member(cluster(3, 1), false, true, true),
+        ),
+        row(
+            "own-voter-new-leader",
+            "own-voter --case leader=new",
+            with_wiped_member(cluster(3, 1), false, false, true),
+        ),
+        row("no-space", "no-space", no_space),
+        row("queue", "queue", queue),
     ]
 }
 
-/// The workflow in `workflows/oracle` that runs each situation, with its case.
-const WORKFLOWS: [(&str, &str); 17] = [
-    ("one", "healthy --case voters=1"),
-    ("three", "healthy --case voters=3"),
-    ("three-one-down", "one-down --case voters=3"),
-    ("four-one-down", "one-down --case voters=4"),
-    ("five-one-down", "one-down --case voters=5"),
-    ("five-two-down", "two-down --case voters=5"),
-    ("three-two-down", "two-down --case voters=3"),
-    ("stale-learner", "stale-learner --case limit=1"),
-    ("stale-learner-of-two", "stale-learner --case limit=2"),
-    ("own-unnamed", "own-unnamed"),
-    ("own-learner", "own-learner --case row=own-learner"),
-    (
-        "own-learner-behind",
-        "own-learner --case row=own-learner-behind",
-    ),
-    (
-        "own-learner-of-three",
-        "own-learner --case row=own-learner-of-three",
-    ),
-    ("own-voter", "own-voter --case leader=same"),
-    ("own-voter-new-leader", "own-voter --case leader=new"),
-    ("no-space", "no-space"),
-    ("queue", "queue"),
-];
-
 fn table_of_rules() -> String {
-    let rows = RULES.map(|rule| format!("| `{}` | {} | {} |\n", rule.id, rule.says, rule.source));
+    let rows =
+        RULES.map(|rule| format!("| `{}` | {} | {} |\n", rule.id, rule.statement, rule.source));
 
     format!("| rule | says | source |\n|---|---|---|\n{}", rows.concat())
 }
 
 fn table_of_situations() -> String {
-    let mut rows = vec![
+    let mut lines = vec![
         "| situation | before the join | kubeadm 1.36.3 | kubeadm 1.34.4 | `joinder run oracle/…` |\n".to_owned(),
         "|---|---|---|---|---|\n".to_owned(),
     ];
 
-    for (name, before) in situations() {
-        let [new, old] = [NEW, OLD].map(|(kubeadm, etcd)| {
-            describe(&Before {
-                kubeadm: kubeadm.into(),
-                etcd: etcd.into(),
-                ..before.clone()
-            })
-        });
-        let (_, workflow) = WORKFLOWS
-            .iter()
-            .find(|(situation, _)| *situation == name)
-            .expect(name);
-        rows.push(format!(
+    for Row {
+        name,
+        workflow,
+        before,
+    } in rows()
+    {
+        let new = describe_prediction(&before, NEW);
+        let old = describe_prediction(&before, OLD);
+        lines.push(format!(
             "| {name} | {before} | {new} | {old} | `{workflow}` |\n"
         ));
     }
 
-    rows.concat()
+    lines.concat()
 }
 
 /// The prediction, and the rules that decide it.
-fn describe(before: &Before) -> String {
-    let prediction = predict(before).expect("a prediction");
+fn describe_prediction(before: &Before, versions: Versions) -> String {
+    let prediction = predict_with(before, versions).expect("a prediction");
     let rules: Vec<&str> = prediction.rules.iter().map(|rule| rule.id).collect();
 
     if rules.is_empty() {
@@ -183,14 +210,14 @@ fn the_page_has_the_rules_and_their_predictions() {
         std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/predictions.md");
     let page = std::fs::read_to_string(&path).expect("the page");
 
-    let wanted = replace_table(&page, "| rule |", &table_of_rules());
-    let wanted = replace_table(&wanted, "| situation |", &table_of_situations());
+    let expected = replace_table(&page, "| rule |", &table_of_rules());
+    let expected = replace_table(&expected, "| situation |", &table_of_situations());
 
     if crate::sys::env::var("JOINDER_UPDATE").is_some() {
-        std::fs::write(&path, &wanted).expect("written");
+        std::fs::write(&path, &expected).expect("written");
     } else {
         assert!(
-            page == wanted,
+            page == expected,
             "{} is out of date: JOINDER_UPDATE=1 cargo test --lib predict. Run what has changed",
             path.display()
         );
@@ -200,82 +227,73 @@ fn the_page_has_the_rules_and_their_predictions() {
 /// Its rows name its default etcd, and were run with a newer one.
 #[test]
 fn predictions_for_the_older_release_hold_with_either_etcd() {
-    for (name, before) in situations() {
-        let with = |etcd: &str| {
-            predict(&Before {
-                kubeadm: OLD.0.into(),
-                etcd: etcd.into(),
-                ..before.clone()
-            })
-            .expect(name)
-            .to_string()
-        };
-        assert_eq!(with(OLD.1), with(NEW.1), "{name}");
+    let with_new_etcd = Versions {
+        etcd: NEW.etcd,
+        ..OLD
+    };
+
+    for Row { name, before, .. } in rows() {
+        let old = predict_with(&before, OLD).expect(name);
+        let new = predict_with(&before, with_new_etcd).expect(name);
+        assert_eq!(old.to_string(), new.to_string(), "{name}");
     }
 }
 
 #[test]
 fn each_rule_decides_some_row() {
-    let used: Vec<&str> = situations()
-        .into_iter()
-        .flat_map(|(_, before)| {
-            [NEW, OLD].map(|(kubeadm, _)| Before {
-                kubeadm: kubeadm.into(),
-                ..before.clone()
-            })
-        })
-        .flat_map(|before| predict(&before).expect("a prediction").rules)
-        .map(|rule| rule.id)
-        .collect();
-    for rule in RULES {
-        assert!(used.contains(&rule.id), "{}", rule.id);
+    let mut applied = Vec::new();
+    for row in rows() {
+        for kubeadm in [NEW.kubeadm, OLD.kubeadm] {
+            let prediction =
+                predict_with(&row.before, Versions { kubeadm, ..NEW }).expect("a prediction");
+            applied.extend(prediction.rules);
+        }
+    }
+
+    for rule in &RULES {
+        assert!(applied.contains(&rule), "{}", rule.id);
     }
 }
 
 #[test]
 fn versions_with_unknown_rules_have_no_prediction() {
-    for (kubeadm, etcd, why) in [
+    for (kubeadm, etcd, expected) in [
         ("v1.32.9", "3.5.16", "1.33 or newer"),
         ("v1.36.3", "3.4.23", "need no quorum"),
         ("nonsense", "3.6.16", "not a Kubernetes version"),
     ] {
-        let before = Before {
-            kubeadm: kubeadm.into(),
-            etcd: etcd.into(),
-            ..base(3, 0)
-        };
+        let result = predict_with(&cluster(3, 0), Versions { kubeadm, etcd });
         assert!(
-            predict(&before).is_err_and(|said| said.contains(why)),
+            result.is_err_and(|error| error.contains(expected)),
             "{kubeadm} {etcd}"
         );
     }
-    assert!(
-        predict(&Before {
-            joiners: 0,
-            ..base(3, 0)
-        })
-        .is_err()
-    );
-    assert!(
-        predict(&Before {
-            joiners: 2,
-            own: Own::Unstarted,
-            ..base(3, 0)
-        })
-        .is_err()
-    );
-    let unknown = Own::Wiped {
-        learner: false,
-        followed: None,
-        in_sync: None,
+}
+
+#[test]
+fn joins_that_no_rule_covers_have_no_prediction() {
+    let no_joiner = Before {
+        joiners: 0,
+        ..cluster(3, 0)
     };
-    assert!(
-        predict(&Before {
-            own: unknown,
-            ..base(3, 1)
-        })
-        .is_err()
-    );
+    assert!(predict(&no_joiner).is_err());
+
+    let member_among_several = Before {
+        joiners: 2,
+        own: Own::Unstarted,
+        ..cluster(3, 0)
+    };
+    assert!(predict(&member_among_several).is_err());
+
+    let unknown_old_member = Before {
+        own: Own::Wiped {
+            learner: false,
+            followed: None,
+            in_sync: None,
+        },
+        ..cluster(3, 1)
+    };
+    assert!(predict(&unknown_old_member).is_err());
 }
 
 #[test]
@@ -294,12 +312,8 @@ fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
         ("v1.35.8", "3.6.6", 1, false),
         ("v1.35.8", "3.6.16", 1, true),
     ] {
-        let before = Before {
-            kubeadm: kubeadm.into(),
-            etcd: etcd.into(),
-            ..base(5, down)
-        };
-        let prediction = predict(&before).expect("a prediction");
+        let prediction =
+            predict_with(&cluster(5, down), Versions { kubeadm, etcd }).expect("a prediction");
         assert_eq!(
             prediction.succeed == (1, 1),
             joins,
@@ -310,22 +324,30 @@ fn the_rules_follow_the_versions_of_etcd_and_kubeadm() {
 
 #[test]
 fn each_join_in_a_row_meets_one_voter_more() {
-    let three = Before {
+    let before = Before {
         joiners: 3,
         at_once: false,
-        ..base(4, 1)
+        ..cluster(4, 1)
     };
-    let prediction = predict(&three).expect("a prediction");
-    assert_eq!((prediction.succeed, prediction.fails), ((3, 3), None));
-    // with kubeadm's default limits nine can join in parallel
-    let many = |joiners| {
-        predict(&Before {
-            joiners,
-            limits: Limits::default(),
-            ..base(1, 0)
-        })
-        .expect("a prediction")
+
+    let prediction = predict(&before).expect("a prediction");
+
+    assert_eq!(prediction.succeed, (3, 3));
+    assert_eq!(prediction.fails, None);
+}
+
+#[test]
+fn with_kubeadms_default_timeouts_nine_can_join_in_parallel() {
+    let mut before = Before {
+        joiners: 9,
+        limits: Limits::default(),
+        ..cluster(1, 0)
     };
-    assert_eq!((many(9).succeed, many(9).fails.is_none()), ((9, 9), true));
-    assert_eq!(many(10).succeed, (9, 10));
+    let nine = predict(&before).expect("a prediction");
+    assert_eq!(nine.succeed, (9, 9));
+    assert_eq!(nine.fails, None);
+
+    before.joiners = 10;
+    let ten = predict(&before).expect("a prediction");
+    assert_eq!(ten.succeed, (9, 10));
 }

@@ -2,15 +2,22 @@
 //! version, from what was seen of a cluster. Pure. `docs/reference/predictions.md` lists the rules and some predictions.
 
 mod advice;
+mod checks;
+mod connections;
 #[cfg(test)]
 mod doc_tables;
+mod error;
 mod prediction;
+mod predictor;
 mod rules;
 mod situation;
 #[cfg(test)]
 mod tests;
 
-pub use advice::{Advice, Answer, Finding, advise};
-pub use prediction::{Bounds, Failure, Prediction, predict};
+pub use advice::{Advice, Answer, Finding};
+pub use checks::advise;
+pub use error::{UnknownLearnerLimit, Unpredictable};
+pub use prediction::{JoinDuration, PredictedFailure, Prediction};
+pub use predictor::predict;
 pub use rules::{RULES, Rule};
-pub use situation::{Asked, Reply, Situation};
+pub use situation::{ControlPlaneProbe, MemberReply, Situation};

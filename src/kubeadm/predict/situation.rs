@@ -1,277 +1,335 @@
-//! What was seen of a cluster before a join.
+//! What is known of a cluster before a join.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 
-use super::prediction::{Prediction, predict};
+use super::error::{UnknownLearnerLimit, Unpredictable};
+use super::prediction::Prediction;
+use super::predictor::predict_joins;
 use crate::event::upstream::etcd::{self, Alarm};
 use crate::event::{Before, Limits, Member, MemberId, MemberStatus, Own};
-use crate::kubeadm::version_rules::{Health, Policy};
+use crate::kubeadm::version_rules::{HealthCheck, Policy};
 use crate::state::Since;
 use crate::sys::clock::Stamp;
 
-/// What was seen of a cluster.
+/// What is known of a cluster at one moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Situation {
     /// The version of the kubeadm that would join, `v1.36.3`.
     pub kubeadm: String,
-    /// The member list; if none could be read, the newest that any member holds.
-    pub list: Vec<Member>,
-    /// Could the list be read linearizably? If not, why.
-    pub settled: Result<(), String>,
-    /// The control planes.
-    pub nodes: Vec<Asked>,
-    /// When this was seen.
+    /// From a linearizable read; if that failed, the newest list that any member holds.
+    pub members: Vec<Member>,
+    /// Why the linearizable read failed.
+    pub member_list_error: Option<String>,
+    pub nodes: Vec<ControlPlaneProbe>,
     pub now: Stamp,
 }
 
-/// What was seen of one control plane.
+/// What is known of one control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Asked {
-    /// Its name.
-    pub node: String,
-    /// Its address; empty if it no longer has one.
-    pub address: String,
-    /// What its etcd member answers.
-    pub reply: Reply,
-    /// Its etcd's `--max-learners`, 1 by default; or why that is not known.
-    pub max_learners: Result<usize, String>,
-    /// Does kubeadm run there?
+pub struct ControlPlaneProbe {
+    pub name: String,
+    /// `None` if its container does not run.
+    pub address: Option<Ipv4Addr>,
+    pub reply: MemberReply,
+    /// Its etcd's `--max-learners`, 1 by default.
+    pub max_learners: Result<usize, UnknownLearnerLimit>,
     pub kubeadm_runs: bool,
     /// The last answer of its member, however old.
-    pub last: Option<MemberStatus>,
-    /// Since when its member has held its connections; `None` if they were not seen.
-    pub held: Option<BTreeMap<MemberId, Since>>,
+    pub last_status: Option<MemberStatus>,
+    /// Since when its member has been connected to each peer; `None` if its metrics were not read.
+    pub connections: Option<BTreeMap<MemberId, Since>>,
     /// Does its member lack the metric that shows its connections?
     pub lacks_peer_metric: bool,
 }
 
+impl ControlPlaneProbe {
+    /// Its member's status, if that is this member.
+    fn status_of(&self, member: &Member) -> Option<&MemberStatus> {
+        match &self.reply {
+            MemberReply::Status(status) if status.id == member.id => Some(status),
+            _ => None,
+        }
+    }
+
+    fn has_address_of(&self, member: &Member) -> bool {
+        self.address.is_some_and(|address| member.is_at(address))
+    }
+
+    fn has_name_of(&self, member: &Member) -> bool {
+        member.started() && self.name == member.name
+    }
+}
+
 /// What a node's member answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reply {
-    /// Its status.
+pub enum MemberReply {
     Status(Box<MemberStatus>),
     /// It did not answer, for this reason.
-    Silent(String),
+    NoAnswer(String),
     /// It could not be asked, for this reason.
-    Unseen(String),
+    NotAsked(String),
+}
+
+pub(super) struct AnsweringVoter<'a> {
+    pub(super) member: &'a Member,
+    pub(super) node: &'a ControlPlaneProbe,
+    pub(super) status: &'a MemberStatus,
+}
+
+impl AnsweringVoter<'_> {
+    fn max_learners(&self) -> Result<usize, UnknownLearnerLimit> {
+        match etcd::Rules::of(&self.status.version) {
+            Ok(rules) if !rules.knows_max_learners() => Ok(etcd::MAX_LEARNERS),
+            _ => self.node.max_learners.clone(),
+        }
+    }
+}
+
+/// What earlier joins have left in the member list.
+struct Leftovers {
+    /// Of the joining node.
+    membership: Own,
+    /// Learners of other nodes, which nobody will promote.
+    stale_learners: usize,
 }
 
 impl Situation {
-    /// How many voters the list has.
-    pub(super) fn voters(&self) -> usize {
-        self.list.iter().filter(|member| !member.learner).count()
+    pub(super) fn voters(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| !member.learner)
     }
 
-    /// The voters that have started: kubeadm's client asks these.
+    /// kubeadm's client asks only these.
     pub(super) fn started_voters(&self) -> impl Iterator<Item = &Member> {
-        self.list
-            .iter()
-            .filter(|member| !member.learner && member.started())
+        self.voters().filter(|voter| voter.started())
     }
 
-    /// The node that a member runs on.
-    pub(super) fn node_of(&self, member: &Member) -> Option<&Asked> {
-        let own = |asked: &&Asked| matches!(&asked.reply, Reply::Status(status) if status.id == member.id);
-        let address = |asked: &&Asked| {
-            asked
-                .address
-                .parse()
-                .is_ok_and(|address| member.is_at(address))
-        };
-        let name = |asked: &&Asked| member.started() && asked.node == member.name;
-        self.nodes
-            .iter()
-            .find(own)
-            .or_else(|| self.nodes.iter().find(address))
-            .or_else(|| self.nodes.iter().find(name))
-    }
-
-    /// What a member answers; `None` if its node has another member.
-    pub(super) fn reply_of(&self, member: &Member) -> Option<&Reply> {
-        let reply = &self.node_of(member)?.reply;
-        let is_other = matches!(reply, Reply::Status(status) if status.id != member.id);
-        (!is_other).then_some(reply)
-    }
-
-    /// The voters that answer, each with its node.
-    pub(super) fn answering(&self) -> impl Iterator<Item = (&Member, &Asked, &MemberStatus)> {
-        self.list
-            .iter()
-            .filter(|member| !member.learner)
-            .filter_map(|member| {
-                let asked = self.node_of(member)?;
-                match &asked.reply {
-                    Reply::Status(status) if status.id == member.id => {
-                        Some((member, asked, status.as_ref()))
-                    }
-                    _ => None,
-                }
+    pub(super) fn answering_voters(&self) -> impl Iterator<Item = AnsweringVoter<'_>> {
+        self.voters().filter_map(|member| {
+            let node = self.node_of(member)?;
+            let status = node.status_of(member)?;
+            Some(AnsweringVoter {
+                member,
+                node,
+                status,
             })
+        })
+    }
+
+    /// The node that a member runs on: by id, or else by address, or else by name.
+    pub(super) fn node_of(&self, member: &Member) -> Option<&ControlPlaneProbe> {
+        let by_id = self
+            .nodes
+            .iter()
+            .find(|node| node.status_of(member).is_some());
+        let by_address = self.nodes.iter().find(|node| node.has_address_of(member));
+        let by_name = self.nodes.iter().find(|node| node.has_name_of(member));
+
+        by_id.or(by_address).or(by_name)
+    }
+
+    /// What a member answers; `None` if it has no node, or its node has another member.
+    pub(super) fn reply_of(&self, member: &Member) -> Option<&MemberReply> {
+        match &self.node_of(member)?.reply {
+            MemberReply::Status(status) if status.id != member.id => None,
+            reply => Some(reply),
+        }
     }
 
     /// The errors that voters report.
     pub(super) fn errors(&self) -> impl Iterator<Item = &String> {
-        self.answering().flat_map(|(.., status)| &status.errors)
+        self.answering_voters()
+            .flat_map(|voter| &voter.status.errors)
     }
 
     /// How kubeadm judges etcd's health; both ways if its version is not known.
-    pub(super) fn health(&self) -> Vec<Health> {
-        Policy::of(&self.kubeadm).map_or(vec![Health::Each, Health::Majority], |policy| {
-            vec![policy.health()]
-        })
+    pub(super) fn possible_health_checks(&self) -> Vec<HealthCheck> {
+        match Policy::of(&self.kubeadm) {
+            Ok(policy) => vec![policy.etcd_health_check()],
+            Err(_) => vec![HealthCheck::Each, HealthCheck::Majority],
+        }
     }
 
     /// How many learners etcd takes. Each member judges by its own flag, so the lowest one decides.
-    pub(super) fn max_learners(&self) -> Result<usize, String> {
-        let flags =
-            self.answering().map(
-                |(_, asked, status)| match etcd::Rules::of(&status.version) {
-                    Ok(rules) if !rules.knows_max_learners() => Ok(etcd::MAX_LEARNERS),
-                    _ => asked.max_learners.clone(),
-                },
-            );
-        flags
-            .collect::<Result<Vec<usize>, String>>()?
+    pub(super) fn max_learners(&self) -> Result<usize, UnknownLearnerLimit> {
+        let mut limits = Vec::new();
+        for voter in self.answering_voters() {
+            limits.push(voter.max_learners()?);
+        }
+        limits
             .into_iter()
             .min()
-            .ok_or_else(|| "no voter answers".to_owned())
+            .ok_or(UnknownLearnerLimit::NoVoterAnswers)
     }
 
     /// How the joins of these nodes will end, in parallel or one after the other.
-    ///
-    /// # Errors
-    /// What could not be seen, or is not covered by any rule.
     pub fn predict(
         &self,
         joining: Vec<String>,
-        at_once: bool,
-        limits: Limits,
-    ) -> Result<Prediction, String> {
-        let before = self.before(&joining, at_once, limits)?;
-        predict(joining, before)
+        in_parallel: bool,
+        timeouts: Limits,
+    ) -> Result<Prediction, Unpredictable> {
+        let preconditions = self.preconditions(&joining, in_parallel, timeouts)?;
+        predict_joins(joining, preconditions)
     }
 
-    /// The situation that these joins meet.
-    pub(super) fn before(
+    /// The facts that decide how the joins of these nodes end.
+    pub(super) fn preconditions(
         &self,
         joining: &[String],
-        at_once: bool,
-        limits: Limits,
-    ) -> Result<Before, String> {
-        let (voters, down) = (self.voters(), self.silent_voters()?);
-        let has_quorum = voters - down >= etcd::quorum(voters);
-        match &self.settled {
-            _ if voters == 0 => return Err("no member gives a member list".into()),
-            Err(why) if has_quorum => {
-                return Err(format!(
-                    "most voters answer, but none gives a member list: {why}"
-                ));
-            }
-            Ok(()) if !has_quorum => {
-                return Err("etcd has a quorum, though most voters do not answer".into());
-            }
-            _ => {}
+        in_parallel: bool,
+        timeouts: Limits,
+    ) -> Result<Before, Unpredictable> {
+        let voters = self.voters().count();
+        let down = self.count_voters_down()?;
+        self.check_member_list_fits_quorum(voters, down)?;
+
+        let etcd = self.common_etcd_version()?;
+        if let Some(alarm) = self.find_alarm(Alarm::Corrupt) {
+            return Err(Unpredictable::CorruptAlarm(alarm.clone()));
         }
-        let versions: BTreeSet<&str> = self
-            .answering()
-            .map(|(.., status)| status.version.as_str())
-            .collect();
-        let versions: Vec<&str> = versions.into_iter().collect();
-        let etcd = match versions[..] {
-            [one] => one.to_owned(),
-            [] => return Err("no voter reports its version of etcd".into()),
-            _ => {
-                return Err(format!(
-                    "voters run several versions of etcd: {}",
-                    versions.join(", ")
-                ));
-            }
+
+        let leftovers = self.find_leftovers(joining)?;
+        let learner_limit = match leftovers.stale_learners {
+            0 => etcd::MAX_LEARNERS,
+            _ => self.max_learners()?,
         };
-        if let Some(corrupt) = self
-            .errors()
-            .find(|error| Alarm::of(error) == Some(Alarm::Corrupt))
-        {
-            return Err(format!("no rule covers {corrupt}"));
-        }
-        let (mut own, mut stale) = (Own::Nothing, 0);
-        for member in &self.list {
-            let node = self.node_of(member);
-            match node.filter(|asked| joining.contains(&asked.node)) {
-                Some(_) if joining.len() > 1 => {
-                    return Err(format!(
-                        "several nodes are to join, but {} is a member of etcd already",
-                        member.label()
-                    ));
-                }
-                Some(asked) => own = self.own(member, asked.last.as_ref()),
-                None if member.learner && node.is_some_and(|asked| asked.kubeadm_runs) => {
-                    return Err(format!(
-                        "{} is a learner whose kubeadm is still running",
-                        member.label()
-                    ));
-                }
-                None => stale += usize::from(member.learner),
-            }
-        }
+
         Ok(Before {
             kubeadm: self.kubeadm.clone(),
             etcd,
             voters,
             down,
-            stale,
-            limit: if stale == 0 {
-                etcd::MAX_LEARNERS
-            } else {
-                self.max_learners()?
-            },
-            own,
-            no_space: self
-                .errors()
-                .any(|error| Alarm::of(error) == Some(Alarm::NoSpace)),
+            stale: leftovers.stale_learners,
+            limit: learner_limit,
+            own: leftovers.membership,
+            no_space: self.find_alarm(Alarm::NoSpace).is_some(),
             joiners: joining.len(),
-            at_once,
-            limits,
+            at_once: in_parallel,
+            limits: timeouts,
         })
     }
 
-    /// How many voters do not answer.
-    fn silent_voters(&self) -> Result<usize, String> {
+    fn count_voters_down(&self) -> Result<usize, Unpredictable> {
         let mut down = 0;
-        for voter in self.list.iter().filter(|member| !member.learner) {
+        for voter in self.voters() {
             match self.reply_of(voter) {
-                Some(Reply::Status(_)) => {}
-                Some(Reply::Silent(_)) | None => down += 1,
-                Some(Reply::Unseen(why)) => {
-                    return Err(format!("{} could not be asked: {why}", voter.label()));
+                Some(MemberReply::Status(_)) => {}
+                Some(MemberReply::NoAnswer(_)) | None => down += 1,
+                Some(MemberReply::NotAsked(reason)) => {
+                    return Err(Unpredictable::VoterNotAsked {
+                        voter: voter.label(),
+                        reason: reason.clone(),
+                    });
                 }
             }
         }
         Ok(down)
     }
 
-    /// What an earlier join of this node has left in the member list. `last`: the member's last answer.
-    fn own(&self, member: &Member, last: Option<&MemberStatus>) -> Own {
+    /// The member list must be readable exactly if most voters answer.
+    fn check_member_list_fits_quorum(
+        &self,
+        voters: usize,
+        down: usize,
+    ) -> Result<(), Unpredictable> {
+        if voters == 0 {
+            return Err(Unpredictable::NoVoters);
+        }
+
+        let has_quorum = voters - down >= etcd::quorum(voters);
+        match &self.member_list_error {
+            Some(error) if has_quorum => Err(Unpredictable::QuorumWithoutMemberList(error.clone())),
+            None if !has_quorum => Err(Unpredictable::MemberListWithoutQuorum),
+            _ => Ok(()),
+        }
+    }
+
+    fn common_etcd_version(&self) -> Result<String, Unpredictable> {
+        let mut versions: BTreeSet<String> = self
+            .answering_voters()
+            .map(|voter| voter.status.version.clone())
+            .collect();
+
+        if versions.len() > 1 {
+            return Err(Unpredictable::SeveralEtcdVersions(
+                versions.into_iter().collect(),
+            ));
+        }
+        versions.pop_first().ok_or(Unpredictable::NoEtcdVersion)
+    }
+
+    /// The error with which a voter reports this alarm.
+    fn find_alarm(&self, alarm: Alarm) -> Option<&String> {
+        self.errors().find(|error| Alarm::of(error) == Some(alarm))
+    }
+
+    fn find_leftovers(&self, joining: &[String]) -> Result<Leftovers, Unpredictable> {
+        let mut leftovers = Leftovers {
+            membership: Own::Nothing,
+            stale_learners: 0,
+        };
+
+        for member in &self.members {
+            match self.node_of(member) {
+                Some(node) if joining.contains(&node.name) => {
+                    if joining.len() > 1 {
+                        return Err(Unpredictable::JoinerIsMember {
+                            member: Some(member.label()),
+                        });
+                    }
+                    leftovers.membership = self.old_membership(member, node);
+                }
+                Some(node) if member.learner && node.kubeadm_runs => {
+                    return Err(Unpredictable::OtherJoinRunning {
+                        member: member.label(),
+                    });
+                }
+                _ if member.learner => leftovers.stale_learners += 1,
+                _ => {}
+            }
+        }
+        Ok(leftovers)
+    }
+
+    /// What an earlier join of this node has left in the member list.
+    fn old_membership(&self, member: &Member, node: &ControlPlaneProbe) -> Own {
         if member.learner && !member.started() {
             return Own::Unstarted;
         }
-        let last = last.filter(|last| last.id == member.id);
-        let highest = |what: fn(&MemberStatus) -> u64| {
-            self.answering().map(|(.., status)| what(status)).max()
-        };
-        let followed = last
-            .zip(highest(|status| status.term))
-            .map(|(last, term)| last.term == term);
-        let in_sync = last
-            .zip(highest(|status| status.index))
-            .and_then(|(last, index)| {
-                let is_in_sync = etcd::is_in_sync(last.index, index);
-                // just above the limit, it depends on what is written until kubeadm asks for the promotion
-                (!is_in_sync || last.index * 100 >= index * 95).then_some(is_in_sync)
-            });
+
+        let last_status = node
+            .last_status
+            .as_ref()
+            .filter(|status| status.id == member.id);
         Own::Wiped {
             learner: member.learner,
-            followed,
-            in_sync,
+            followed: last_status.and_then(|status| self.is_of_current_term(status)),
+            in_sync: last_status.and_then(|status| self.is_in_sync(status)),
         }
+    }
+
+    /// `None` if no voter answers.
+    fn is_of_current_term(&self, status: &MemberStatus) -> Option<bool> {
+        let current_term = self
+            .answering_voters()
+            .map(|voter| voter.status.term)
+            .max()?;
+        Some(status.term == current_term)
+    }
+
+    /// Would etcd promote a learner with this status? `None` if that is not certain.
+    fn is_in_sync(&self, status: &MemberStatus) -> Option<bool> {
+        let leader_index = self
+            .answering_voters()
+            .map(|voter| voter.status.index)
+            .max()?;
+        if !etcd::is_in_sync(status.index, leader_index) {
+            return Some(false);
+        }
+
+        // just above etcd's limit, it depends on what is written until kubeadm asks for the promotion
+        let has_margin = status.index * 100 >= leader_index * 95;
+        has_margin.then_some(true)
     }
 }

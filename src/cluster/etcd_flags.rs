@@ -1,0 +1,103 @@
+//! The flags of etcd's members, and what follows from them.
+
+use std::collections::BTreeMap;
+
+use crate::event::upstream::etcd::MAX_LEARNERS;
+use crate::workflow::ClusterSpec;
+
+/// A flag's name without dashes, and its value.
+pub(super) type Flag = (String, String);
+
+/// The second one is 3.5's, which 3.6 reads as well.
+const MAX_LEARNERS_FLAGS: [&str; 2] = ["max-learners", "experimental-max-learners"];
+/// etcd's defaults, in milliseconds.
+const RAFT_TIMING_DEFAULTS: [(&str, u32); 2] =
+    [("heartbeat-interval", 100), ("election-timeout", 1000)];
+
+/// The workflow's flags for etcd, and those that a slow machine needs.
+pub(super) fn from_spec(spec: &ClusterSpec, patience: u32) -> Vec<Flag> {
+    let mut flags = Vec::new();
+    for (name, value) in &spec.etcd.args.0 {
+        // flags are often copied with their dashes
+        flags.push((name.trim_start_matches('-').to_owned(), value.0.clone()));
+    }
+
+    // on a slow machine, late heartbeats must not cause elections
+    for (name, default_ms) in RAFT_TIMING_DEFAULTS {
+        let is_given = flags.iter().any(|(given, _)| given == name);
+        if patience > 1 && !is_given {
+            flags.push((name.to_owned(), (default_ms * patience).to_string()));
+        }
+    }
+    flags
+}
+
+/// How many learners members with these flags and environment accept at a time. Default: etcd's, from 3.4, which has no such flag,
+/// to 3.7.
+pub(super) fn max_learners(flags: &[Flag], env: &BTreeMap<String, String>) -> usize {
+    let last_flag = flags
+        .iter()
+        .rfind(|(name, _)| MAX_LEARNERS_FLAGS.contains(&name.as_str()));
+    let value = match last_flag {
+        Some((_, value)) => Some(value),
+        None => MAX_LEARNERS_FLAGS
+            .iter()
+            .find_map(|flag| env.get(&env_name(flag))),
+    };
+
+    value
+        .and_then(|value| value.parse().ok())
+        .unwrap_or(MAX_LEARNERS)
+}
+
+/// The environment variable that etcd reads if a flag is not given.
+fn env_name(flag: &str) -> String {
+    format!("ETCD_{}", flag.to_uppercase().replace('-', "_"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn pairs<T: FromIterator<Flag>>(pairs: &[(&str, &str)]) -> T {
+        pairs
+            .iter()
+            .map(|&(name, value)| (name.to_owned(), value.to_owned()))
+            .collect()
+    }
+
+    fn limit_with(flags: &[(&str, &str)], env: &[(&str, &str)]) -> usize {
+        max_learners(&pairs::<Vec<_>>(flags), &pairs(env))
+    }
+
+    #[test]
+    fn the_learner_limit_comes_from_a_flag_or_the_environment() {
+        assert_eq!(limit_with(&[("snapshot-count", "7")], &[]), 1);
+        assert_eq!(
+            limit_with(&[("max-learners", "3")], &[("ETCD_MAX_LEARNERS", "5")]),
+            3,
+            "a flag comes before the environment"
+        );
+        assert_eq!(limit_with(&[("experimental-max-learners", "2")], &[]), 2);
+        assert_eq!(
+            limit_with(&[], &[("ETCD_EXPERIMENTAL_MAX_LEARNERS", "4")]),
+            4
+        );
+    }
+
+    #[test]
+    fn on_a_slow_machine_elections_come_later_unless_the_workflow_says_when() {
+        let mut spec = ClusterSpec::default();
+        assert_eq!(from_spec(&spec, 1), []);
+
+        let expected: Vec<Flag> =
+            pairs(&[("heartbeat-interval", "500"), ("election-timeout", "5000")]);
+        assert_eq!(from_spec(&spec, 5), expected);
+
+        spec.etcd =
+            serde_json::from_str(r#"{"args": {"election-timeout": "9000"}}"#).expect("read");
+        let expected: Vec<Flag> =
+            pairs(&[("election-timeout", "9000"), ("heartbeat-interval", "500")]);
+        assert_eq!(from_spec(&spec, 5), expected);
+    }
+}

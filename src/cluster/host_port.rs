@@ -1,0 +1,89 @@
+//! The ports on the host's 127.0.0.1 that lead to API servers.
+
+use std::io;
+use std::net::Ipv4Addr;
+
+use tokio::net::TcpListener;
+
+use super::node::NodeError;
+use super::running::CreateError;
+use crate::engine::{Fault, Runtime};
+
+const MAX_REPLACEMENTS: usize = 5;
+
+/// A container's port on the host. A port that was free can be taken before the container starts; then another one is tried.
+pub(super) struct HostPort {
+    pub(super) number: u16,
+    replacements: usize,
+}
+
+impl HostPort {
+    pub(super) fn new(number: u16) -> Self {
+        Self {
+            number,
+            replacements: 0,
+        }
+    }
+
+    /// If `error` says that this port is taken, removes the container that could not start and chooses another port.
+    ///
+    /// # Errors
+    /// `error`, if it has another cause or too many ports were tried.
+    pub(super) async fn replace_if_taken(
+        &mut self,
+        error: CreateError,
+        container: &str,
+        runtime: &dyn Runtime,
+    ) -> Result<(), CreateError> {
+        if !is_port_taken(&error) || self.replacements >= MAX_REPLACEMENTS {
+            return Err(error);
+        }
+
+        self.replacements += 1;
+        runtime.remove(container).await?;
+        self.number = free_port().await?;
+        Ok(())
+    }
+}
+
+fn is_port_taken(error: &CreateError) -> bool {
+    match error {
+        CreateError::Node(NodeError::Engine(error)) | CreateError::Engine(error) => {
+            error.is(Fault::PortTaken)
+        }
+        _ => false,
+    }
+}
+
+pub(super) async fn free_port() -> io::Result<u16> {
+    Ok(free_ports(1).await?[0])
+}
+
+/// Finds free ports on 127.0.0.1. They are written into containers and survive restarts.
+pub(super) async fn free_ports(count: usize) -> io::Result<Vec<u16>> {
+    // all are held until the last one is found: a port that was released could be found twice
+    let mut listeners = Vec::new();
+    for _ in 0..count {
+        listeners.push(TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?);
+    }
+
+    listeners
+        .iter()
+        .map(|listener| Ok(listener.local_addr()?.port()))
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn no_port_is_given_twice() {
+        let ports = free_ports(500).await.expect("there are more");
+
+        let distinct: BTreeSet<u16> = ports.into_iter().collect();
+        assert_eq!(distinct.len(), 500);
+    }
+}

@@ -1,0 +1,34 @@
+//! The images of a cluster.
+
+use std::collections::BTreeMap;
+
+use crate::event::UsedImage;
+
+/// Images that were chosen for a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+// RENAME: ClusterImages
+pub struct Images {
+    /// The node image's name.
+    pub node: String,
+    /// Whether it or the image of an upgrade is the user's own build, and not the image of a release.
+    // RENAME: is_custom_build
+    pub is_own: bool,
+    /// What the record says of it.
+    pub used: Option<UsedImage>,
+    /// What the record says of the image that the last upgrade goes to.
+    pub last_upgrade: Option<UsedImage>,
+    /// Its Kubernetes version, `v1.36.3`; `None`: read it from a node, since the image has no label.
+    pub kubernetes: Option<String>,
+    /// Its etcd version, `3.6.16`; `None`: kubeadm's default.
+    pub etcd: Option<String>,
+    /// Node images for nodes with their own version, by version.
+    // RENAME: skewed_node_images
+    pub others: BTreeMap<String, String>,
+    /// Images for etcd versions that members are started with later, if the cluster is etcd alone.
+    // RENAME: etcd_images
+    pub more_etcd: BTreeMap<String, String>,
+    /// Node images that later steps upgrade to, by the versions of Kubernetes and etcd that the steps name.
+    pub upgrades: BTreeMap<(String, Option<String>), Self>,
+    /// The node image with Cluster API's managers.
+    pub management: Option<Box<Self>>,
+}

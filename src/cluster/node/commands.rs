@@ -1,0 +1,125 @@
+//! Runs commands and scripts in a node.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::connection::Node;
+use super::path;
+use crate::agent::{self, AgentError, Output};
+use crate::event::Role;
+use crate::sys::wait::timeout;
+
+impl Node {
+    /// Starts a command with [`Node::env`], which `extra_env` overrides.
+    // RENAME: spawn
+    pub fn command(
+        &self,
+        argv: Vec<String>,
+        extra_env: BTreeMap<String, String>,
+    ) -> agent::Process {
+        let mut env = self.env();
+        env.extend(extra_env);
+        self.agent().run_with(argv, env)
+    }
+
+    /// Variables for commands: on a control plane kubectl finds the administrator's kubeconfig, as in kind's nodes; on a node with etcd
+    /// alone, etcdctl finds the member.
+    pub fn env(&self) -> BTreeMap<String, String> {
+        match self.role {
+            Role::ControlPlane => BTreeMap::from([("KUBECONFIG".into(), path::ADMIN_CONF.into())]),
+            Role::Etcd => BTreeMap::from([
+                (
+                    "ETCDCTL_ENDPOINTS".into(),
+                    format!("https://{}", path::ETCD),
+                ),
+                ("ETCDCTL_CACERT".into(), path::ETCD_ONLY_CLIENT.ca.into()),
+                ("ETCDCTL_CERT".into(), path::ETCD_ONLY_CLIENT.cert.into()),
+                ("ETCDCTL_KEY".into(), path::ETCD_ONLY_CLIENT.key.into()),
+            ]),
+            Role::Worker => BTreeMap::new(),
+        }
+    }
+
+    /// Runs a command; returns its output.
+    ///
+    /// # Errors
+    /// [`AgentError::Refused`] with the command and its output, if the exit code is not 0.
+    // RENAME: run
+    pub async fn run_quietly(&self, argv: &[&str], limit: Duration) -> Result<String, AgentError> {
+        let error_prefix = format!("{}: ", argv.join(" "));
+        self.said(argv, &error_prefix, limit).await
+    }
+
+    /// Runs a shell script with these arguments, from `$1` on; returns its output.
+    ///
+    /// # Errors
+    /// [`AgentError::Refused`] with its output, if the exit code is not 0.
+    // RENAME: run_script
+    pub async fn script(
+        &self,
+        script: &str,
+        args: &[&str],
+        limit: Duration,
+    ) -> Result<String, AgentError> {
+        let mut argv = vec!["sh", "-c", script, "joinder"];
+        argv.extend(args);
+        self.said(&argv, "", limit).await
+    }
+
+    /// Runs a command; returns its output.
+    ///
+    /// # Errors
+    /// [`AgentError::Refused`] with its output after `error_prefix`, if the exit code is not 0.
+    // RENAME: run_with_error_prefix
+    pub async fn said(
+        &self,
+        argv: &[&str],
+        error_prefix: &str,
+        limit: Duration,
+    ) -> Result<String, AgentError> {
+        let argv = argv.iter().copied().map(str::to_owned).collect();
+        let mut process = self.agent().run(argv);
+
+        let Ok(result) = timeout(limit, wait_with_output(&mut process)).await else {
+            return Err(AgentError::Late {
+                node: self.name.clone(),
+                limit,
+            });
+        };
+        let finished = result?;
+
+        if finished.exit_code != Some(0) {
+            return Err(AgentError::Refused {
+                node: self.name.clone(),
+                why: format!("{error_prefix}{}", finished.output.trim()),
+            });
+        }
+        Ok(finished.output)
+    }
+}
+
+struct FinishedCommand {
+    exit_code: Option<i32>,
+    /// Standard output and standard error together.
+    output: String,
+}
+
+async fn wait_with_output(process: &mut agent::Process) -> Result<FinishedCommand, AgentError> {
+    let mut output = String::new();
+    loop {
+        match process.next().await? {
+            Output::Line { text, more, .. } => {
+                output.push_str(&text);
+                if !more {
+                    output.push('\n');
+                }
+            }
+            Output::Exited { code, .. } => {
+                return Ok(FinishedCommand {
+                    exit_code: code,
+                    output,
+                });
+            }
+        }
+    }
+}
