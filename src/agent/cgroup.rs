@@ -3,200 +3,263 @@
 //! The files are described in the kernel's `admin-guide/cgroup-v2.rst`, `cgroup-v1/{memory,cpuacct,blkio-controller}.rst` and
 //! `filesystems/proc.rst`.
 
-use std::fs::{create_dir_all, read_to_string, write};
+use std::fs;
+use std::num::ParseIntError;
 use std::path::{Path, PathBuf};
 
-use super::procfs_reader::{Component, Proc};
+use procfs::ProcessCGroup;
+use thiserror::Error;
+
+use super::file_error::FileError;
+use super::procfs_reader::{Component, ProcFs};
 use crate::event::Usage;
 
-/// The cgroups as a node sees them: its own cgroup is their root.
+#[derive(Debug, Error)]
+pub(super) enum CgroupError {
+    #[error(transparent)]
+    Read(#[from] FileError),
+    #[error("{path}: {source}")]
+    NotANumber {
+        path: PathBuf,
+        source: ParseIntError,
+    },
+    #[error("cpu.stat has no usage_usec")]
+    NoCpuUsage,
+}
+
+/// The cgroups as a node sees them: the node's cgroup is their root.
 #[derive(Clone, Debug)]
-pub(super) struct Groups {
+pub(super) struct CgroupFs {
     root: PathBuf,
 }
 
-impl Groups {
-    /// The node's own.
+impl CgroupFs {
     pub(super) fn of_node() -> Self {
-        Self::below("/sys/fs/cgroup")
+        Self::new("/sys/fs/cgroup")
     }
 
-    fn below(root: impl Into<PathBuf>) -> Self {
+    fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
     }
 
     /// Moves this process out of the node's root cgroup, where it ends up if it starts at the same time as systemd. With a process
     /// there, cgroup v2 does not let systemd use any controller (kubernetes-sigs/kind#2409).
-    pub(super) fn leave_root(&self, proc: &Proc) {
-        if self.unified()
-            && proc
-                .groups(std::process::id())
-                .iter()
-                .any(|group| group.path == Path::new("/"))
-        {
-            let own = self.root.join("joinder");
-            // this fails while the cgroups are read-only: before systemd starts, which moves all processes itself, and with etcd alone
-            let _ = create_dir_all(&own).and_then(|()| write(own.join("cgroup.procs"), "0"));
+    pub(super) fn leave_root(&self, proc: &ProcFs) {
+        if !self.is_v2() {
+            return;
         }
+        let cgroups = proc.cgroups(std::process::id());
+        if !cgroups.iter().any(is_root) {
+            return;
+        }
+
+        // this fails while the cgroups are read-only: before systemd starts, which moves all processes itself, and with etcd alone
+        let dir = self.root.join("joinder");
+        let _ = fs::create_dir_all(&dir).and_then(|()| fs::write(dir.join("cgroup.procs"), "0"));
     }
 
     /// What all processes in the node have used.
-    pub(super) fn node(&self, proc: &Proc) -> Result<Usage, String> {
-        let mut usage = if self.unified() {
-            self.second(Path::new(""))?
+    pub(super) fn node_usage(&self, proc: &ProcFs) -> Result<Usage, CgroupError> {
+        let usage = if self.is_v2() {
+            read_v2_usage(&self.root)?
         } else {
-            self.first(|_| Some(PathBuf::new()))?
+            read_v1_usage(|controller| Some(self.root.join(controller)))?
         };
-        (usage.net_received, usage.net_sent) = proc.network();
-        Ok(usage)
+
+        let traffic = proc.network_traffic();
+        Ok(Usage {
+            net_received: traffic.received,
+            net_sent: traffic.sent,
+            ..usage
+        })
     }
 
-    /// What a component has used. A controller says nothing about the component if it has no cgroup of its own there; then the values
-    /// of its process are used.
-    pub(super) fn component(&self, proc: &Proc, of: &Component) -> Usage {
-        let groups = proc.groups(of.pid);
-        let own = groups
-            .iter()
-            .find(|group| group.controllers.is_empty() || group.controllers == "name=systemd")
-            .map(|g| &g.path);
-        let own = own.filter(|path| path.as_os_str() != "/").cloned();
-        let below = |path: &Path| path.strip_prefix("/").unwrap_or(path).to_owned();
-        let seen = match (&own, self.unified()) {
-            (None, _) => Err(String::new()),
-            (Some(own), true) => self.second(&below(own)),
-            (Some(own), false) => self.first(|controller| {
-                let group = groups
-                    .iter()
-                    .find(|g| g.controllers.split(',').any(|c| c == controller))?;
-                (&group.path == own).then(|| below(own))
-            }),
-        };
-        let mut usage = seen.unwrap_or_default();
-        let process = proc.usage(of.pid);
+    /// What a component has used. Where its cgroup has no value, that of its process is used.
+    pub(super) fn component_usage(&self, proc: &ProcFs, component: &Component) -> Usage {
+        let cgroups = proc.cgroups(component.pid);
+        let mut usage = self.dedicated_cgroup_usage(&cgroups).unwrap_or_default();
+        let process = proc.usage(component.pid);
+
         if usage.cpu_us == 0 {
             usage.cpu_us = process.cpu_us;
         }
         if usage.memory == 0 {
-            (usage.memory, usage.rss, usage.working_set) =
-                (process.memory, process.rss, process.working_set);
+            usage.memory = process.memory;
+            usage.rss = process.rss;
+            usage.working_set = process.working_set;
         }
         if usage.memory_peak == 0 {
             usage.memory_peak = process.memory_peak;
         }
-        if (usage.io_read, usage.io_write) == (0, 0) {
-            (usage.io_read, usage.io_write) = (process.io_read, process.io_write);
+        if usage.io_read == 0 && usage.io_write == 0 {
+            usage.io_read = process.io_read;
+            usage.io_write = process.io_write;
         }
         usage
     }
 
-    fn unified(&self) -> bool {
+    /// The usage of the cgroup that systemd has created for a process with these cgroups.
+    fn dedicated_cgroup_usage(&self, cgroups: &[ProcessCGroup]) -> Option<Usage> {
+        let dedicated = cgroups
+            .iter()
+            .find(|cgroup| is_managed_by_systemd(cgroup))?;
+        if is_root(dedicated) {
+            return None;
+        }
+
+        let relative_path = dedicated.pathname.trim_start_matches('/');
+        if self.is_v2() {
+            return read_v2_usage(&self.root.join(relative_path)).ok();
+        }
+
+        // A controller says nothing about the process if it counts it in another, shared cgroup.
+        read_v1_usage(|controller| {
+            let cgroup = find_by_controller(cgroups, controller)?;
+            if cgroup.pathname != dedicated.pathname {
+                return None;
+            }
+            Some(self.root.join(controller).join(relative_path))
+        })
+        .ok()
+    }
+
+    fn is_v2(&self) -> bool {
         self.root.join("cgroup.controllers").exists()
     }
-
-    /// cgroup v2: one folder has all values of a cgroup.
-    fn second(&self, group: &Path) -> Result<Usage, String> {
-        let dir = self.root.join(group);
-        let cpu = text(&dir.join("cpu.stat"))?;
-        let memory = number(&dir.join("memory.current"))?;
-        let stat = text(&dir.join("memory.stat")).unwrap_or_default();
-        let io = text(&dir.join("io.stat")).unwrap_or_default();
-        Ok(Usage {
-            cpu_us: field(&cpu, "usage_usec").ok_or("cpu.stat has no usage_usec")?,
-            memory,
-            memory_peak: number(&dir.join("memory.peak")).unwrap_or(0),
-            rss: field(&stat, "anon").unwrap_or(0),
-            working_set: field(&stat, "inactive_file")
-                .map_or(0, |idle| memory.saturating_sub(idle)),
-            io_read: sum(&io, "rbytes="),
-            io_write: sum(&io, "wbytes="),
-            ..Usage::default()
-        })
-    }
-
-    /// cgroup v1: each controller has its own folder; `group` returns the path of the cgroup in it, if there is one.
-    fn first(&self, group: impl Fn(&str) -> Option<PathBuf>) -> Result<Usage, String> {
-        let at = |controller: &str, file: &str| {
-            group(controller).map(|group| self.root.join(controller).join(group).join(file))
-        };
-        let cpu = at("cpuacct", "cpuacct.usage")
-            .map(|path| number(&path))
-            .transpose()?;
-        let memory = at("memory", "memory.usage_in_bytes")
-            .map(|path| number(&path))
-            .transpose()?
-            .unwrap_or(0);
-        let peak = at("memory", "memory.max_usage_in_bytes").and_then(|path| number(&path).ok());
-        let stat = at("memory", "memory.stat")
-            .and_then(|path| text(&path).ok())
-            .unwrap_or_default();
-        let io = |file| {
-            at("blkio", file)
-                .and_then(|path| text(&path).ok())
-                .filter(|text| text.trim() != "Total 0")
-        };
-        let io = io("blkio.throttle.io_service_bytes_recursive")
-            .or_else(|| io("blkio.throttle.io_service_bytes"))
-            .unwrap_or_default();
-        Ok(Usage {
-            cpu_us: cpu.unwrap_or(0) / 1_000,
-            memory,
-            memory_peak: peak.unwrap_or(0),
-            // the `total_` fields include the cgroups below
-            rss: field(&stat, "total_rss").unwrap_or(0),
-            working_set: field(&stat, "total_inactive_file")
-                .map_or(0, |idle| memory.saturating_sub(idle)),
-            io_read: operations(&io, "Read"),
-            io_write: operations(&io, "Write"),
-            ..Usage::default()
-        })
-    }
 }
 
-fn text(path: &Path) -> Result<String, String> {
-    read_to_string(path).map_err(|e| format!("{}: {e}", path.display()))
+fn is_root(cgroup: &ProcessCGroup) -> bool {
+    cgroup.pathname == "/"
 }
 
-fn number(path: &Path) -> Result<u64, String> {
-    text(path)?
-        .trim()
-        .parse()
-        .map_err(|e| format!("{}: {e}", path.display()))
+/// The only hierarchy of cgroup v2, or the named one of cgroup v1.
+fn is_managed_by_systemd(cgroup: &ProcessCGroup) -> bool {
+    cgroup.controllers.is_empty() || cgroup.controllers == ["name=systemd"]
 }
 
-/// The number after a name at the beginning of a line.
-fn field(text: &str, name: &str) -> Option<u64> {
-    text.lines().find_map(|line| {
-        line.strip_prefix(name)?
-            .strip_prefix(' ')?
-            .trim()
-            .parse()
-            .ok()
+fn find_by_controller<'a>(
+    cgroups: &'a [ProcessCGroup],
+    controller: &str,
+) -> Option<&'a ProcessCGroup> {
+    cgroups
+        .iter()
+        .find(|cgroup| cgroup.controllers.iter().any(|name| name == controller))
+}
+
+/// In cgroup v2, one folder has all values of a cgroup.
+fn read_v2_usage(dir: &Path) -> Result<Usage, CgroupError> {
+    let cpu_stat = read_text(&dir.join("cpu.stat"))?;
+    let memory = read_number(&dir.join("memory.current"))?;
+    let memory_stat = read_text(&dir.join("memory.stat")).unwrap_or_default();
+    let io_stat = read_text(&dir.join("io.stat")).unwrap_or_default();
+
+    Ok(Usage {
+        cpu_us: find_field(&cpu_stat, "usage_usec").ok_or(CgroupError::NoCpuUsage)?,
+        memory,
+        memory_peak: read_number(&dir.join("memory.peak")).unwrap_or(0),
+        rss: find_field(&memory_stat, "anon").unwrap_or(0),
+        working_set: working_set(memory, find_field(&memory_stat, "inactive_file")),
+        io_read: sum_v2_io(&io_stat, "rbytes="),
+        io_write: sum_v2_io(&io_stat, "wbytes="),
+        ..Usage::default()
     })
 }
 
-/// `8:0 rbytes=1 wbytes=2 …`, one line a disk.
-fn sum(text: &str, name: &str) -> u64 {
-    text.split_whitespace()
-        .filter_map(|word| word.strip_prefix(name)?.parse::<u64>().ok())
+/// In cgroup v1, a cgroup has a folder for each controller; `dir_of` returns it, if there is one.
+fn read_v1_usage(dir_of: impl Fn(&str) -> Option<PathBuf>) -> Result<Usage, CgroupError> {
+    let mut usage = Usage::default();
+
+    if let Some(dir) = dir_of("cpuacct") {
+        usage.cpu_us = read_number(&dir.join("cpuacct.usage"))? / 1_000;
+    }
+
+    if let Some(dir) = dir_of("memory") {
+        usage.memory = read_number(&dir.join("memory.usage_in_bytes"))?;
+        usage.memory_peak = read_number(&dir.join("memory.max_usage_in_bytes")).unwrap_or(0);
+
+        // the `total_` fields include the cgroups below
+        let stat = read_text(&dir.join("memory.stat")).unwrap_or_default();
+        usage.rss = find_field(&stat, "total_rss").unwrap_or(0);
+        usage.working_set = working_set(usage.memory, find_field(&stat, "total_inactive_file"));
+    }
+
+    if let Some(io_stat) = dir_of("blkio").and_then(|dir| read_v1_io_stat(&dir)) {
+        usage.io_read = sum_v1_io(&io_stat, "Read");
+        usage.io_write = sum_v1_io(&io_stat, "Write");
+    }
+    Ok(usage)
+}
+
+/// The first file that has counted anything.
+fn read_v1_io_stat(dir: &Path) -> Option<String> {
+    [
+        "blkio.throttle.io_service_bytes_recursive",
+        "blkio.throttle.io_service_bytes",
+    ]
+    .into_iter()
+    .filter_map(|file| read_text(&dir.join(file)).ok())
+    .find(|text| text.trim() != "Total 0")
+}
+
+/// Zero if it is unknown.
+fn working_set(memory: u64, inactive_files: Option<u64>) -> u64 {
+    inactive_files.map_or(0, |inactive| memory.saturating_sub(inactive))
+}
+
+fn read_text(path: &Path) -> Result<String, FileError> {
+    fs::read_to_string(path).map_err(|source| FileError::new(path, source))
+}
+
+fn read_number(path: &Path) -> Result<u64, CgroupError> {
+    let text = read_text(path)?;
+    text.trim()
+        .parse()
+        .map_err(|source| CgroupError::NotANumber {
+            path: path.to_owned(),
+            source,
+        })
+}
+
+/// The number after a name at the beginning of a line.
+fn find_field(text: &str, name: &str) -> Option<u64> {
+    text.lines().find_map(|line| {
+        let value = line.strip_prefix(name)?.strip_prefix(' ')?;
+        value.trim().parse().ok()
+    })
+}
+
+/// Sums over the disks, which each have a line: `8:0 rbytes=1 wbytes=2 …`.
+fn sum_v2_io(io_stat: &str, prefix: &str) -> u64 {
+    io_stat
+        .split_whitespace()
+        .filter_map(|field| field.strip_prefix(prefix)?.parse::<u64>().ok())
         .sum()
 }
 
-/// `8:0 Read 1`, one line a disk and operation.
-fn operations(text: &str, name: &str) -> u64 {
-    let number = |line: &str| {
-        let mut words = line.split(' ').skip(1);
-        (words.next()? == name).then(|| words.next()?.parse::<u64>().ok())?
-    };
-    text.lines().filter_map(number).sum()
+/// Sums over the disks, which have a line for each operation: `8:0 Read 1`.
+fn sum_v1_io(io_stat: &str, operation: &str) -> u64 {
+    let mut total = 0;
+    for line in io_stat.lines() {
+        let fields: Vec<&str> = line.split(' ').collect();
+        if let [_disk, name, bytes, ..] = fields[..]
+            && name == operation
+        {
+            total += bytes.parse::<u64>().unwrap_or(0);
+        }
+    }
+    total
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::procfs_reader::tests::tree;
+    use tempfile::TempDir;
+
     use super::*;
+    use crate::agent::procfs_reader::tests::folder_with;
+    use crate::sys::proc::test_support::stat_text;
 
     /// The layout in a node of Docker 20.10 on Linux 6.18 with cgroup v1: for CPU time, the kubelet shares its cgroup with all others.
-    const FIRST: &[(&str, &str)] = &[
+    const V1_FILES: &[(&str, &str)] = &[
         ("cg/cpuacct/cpuacct.usage", "1500000\n"),
         ("cg/memory/memory.usage_in_bytes", "4096\n"),
         ("cg/memory/memory.max_usage_in_bytes", "8192\n"),
@@ -230,10 +293,6 @@ mod tests {
         ),
         ("proc/379/comm", "etcd\n"),
         (
-            "proc/379/stat",
-            "379 (etcd) S 179 379 379 0 -1 4194560 8379 0 5 0 45 25 0 0 20 0 10 0 1595388 1 1 1\n",
-        ),
-        (
             "proc/379/cgroup",
             "4:memory:/kubepods.slice/e.scope\n3:blkio:/kubepods.slice/e.scope\n2:cpuacct:/kubepods.slice/e.scope\n1:name=systemd:/kubepods.slice/e.scope\n0::/kubepods.slice/e.scope\n",
         ),
@@ -243,10 +302,6 @@ mod tests {
             "VmHWM:\t    5 kB\nVmRSS:\t    4 kB\nRssAnon:\t    3 kB\n",
         ),
         ("proc/526/comm", "kubelet\n"),
-        (
-            "proc/526/stat",
-            "526 (kubelet) S 1 526 526 0 -1 4194560 7734 1899 0 0 9 7 1 0 20 0 11 0 1595882 1 1 1\n",
-        ),
         (
             "proc/526/cgroup",
             "4:memory:/system.slice/kubelet.service\n3:blkio:/system.slice\n2:cpuacct:/\n1:name=systemd:/system.slice/kubelet.service\n0::/system.slice/kubelet.service\n",
@@ -258,7 +313,7 @@ mod tests {
     ];
 
     /// The same amounts in cgroup v2, written by the kernel's documentation; not copied from a real machine.
-    const SECOND: &[(&str, &str)] = &[
+    const V2_FILES: &[(&str, &str)] = &[
         ("cg/cgroup.controllers", "cpuset cpu io memory pids\n"),
         (
             "cg/cpu.stat",
@@ -288,10 +343,6 @@ mod tests {
         ),
         ("proc/379/comm", "etcd\n"),
         (
-            "proc/379/stat",
-            "379 (etcd) S 179 379 379 0 -1 4194560 8379 0 5 0 45 25 0 0 20 0 10 0 1595388 1 1 1\n",
-        ),
-        (
             "proc/379/cgroup",
             "0::/kubelet.slice/kubepods.slice/e.scope\n",
         ),
@@ -306,20 +357,53 @@ mod tests {
         ),
     ];
 
-    fn seen(files: &[(&str, &str)], name: &str) -> (Usage, Option<Usage>) {
-        let dir = tree(files);
-        let (groups, proc) = (
-            Groups::below(dir.path().join("cg")),
-            Proc::below(dir.path().join("proc")),
-        );
-        let of = proc
-            .find(&["etcd", "kubelet"])
-            .into_iter()
-            .find(|component| component.name == name);
-        (
-            groups.node(&proc).expect("usage"),
-            of.map(|of| groups.component(&proc, &of)),
-        )
+    /// A node whose cgroups are in `cg`, and whose processes are in `proc`.
+    struct FakeNode {
+        dir: TempDir,
+        cgroups: CgroupFs,
+        proc: ProcFs,
+    }
+
+    impl FakeNode {
+        fn new(files: &[(&str, &str)]) -> Self {
+            let dir = folder_with(files);
+            Self {
+                cgroups: CgroupFs::new(dir.path().join("cg")),
+                proc: ProcFs::new(dir.path().join("proc")),
+                dir,
+            }
+        }
+
+        /// Adds the CPU times of the processes that the files may name.
+        fn with_processes(files: &[(&str, &str)]) -> Self {
+            let etcd = stat_text(45, 25, 1_595_388);
+            let kubelet = stat_text(9, 7, 1_595_882);
+            let stats = [
+                ("proc/379/stat", etcd.as_str()),
+                ("proc/526/stat", kubelet.as_str()),
+            ];
+            Self::new(&[files, &stats].concat())
+        }
+
+        fn usage(&self) -> Result<Usage, CgroupError> {
+            self.cgroups.node_usage(&self.proc)
+        }
+
+        fn usage_of(&self, name: &str) -> Option<Usage> {
+            let component = self.proc.find_oldest(&[name]).pop()?;
+            Some(self.cgroups.component_usage(&self.proc, &component))
+        }
+    }
+
+    /// Whether an agent with this `/proc/PID/cgroup` moves itself, on a node that has this file.
+    fn leaves_root(agent_cgroups: &str, cgroup_file: &str) -> bool {
+        let proc_file = format!("proc/{}/cgroup", std::process::id());
+        let node = FakeNode::new(&[(&proc_file, agent_cgroups), (cgroup_file, "cpu memory\n")]);
+
+        node.cgroups.leave_root(&node.proc);
+
+        let processes = fs::read_to_string(node.dir.path().join("cg/joinder/cgroup.procs"));
+        processes.is_ok_and(|text| text == "0")
     }
 
     #[test]
@@ -346,13 +430,19 @@ mod tests {
             io_write: 70,
             ..Usage::default()
         };
-        assert_eq!(seen(FIRST, "etcd"), (node, Some(etcd)));
-        assert_eq!(seen(SECOND, "etcd"), (node, Some(etcd)));
+
+        for files in [V1_FILES, V2_FILES] {
+            let fake = FakeNode::with_processes(files);
+            assert_eq!(fake.usage().expect("usage"), node);
+            assert_eq!(fake.usage_of("etcd"), Some(etcd));
+        }
     }
 
     #[test]
-    fn a_group_that_is_shared_says_nothing_of_one_component() {
-        let kubelet = seen(FIRST, "kubelet").1.expect("it runs");
+    fn a_shared_cgroup_is_not_used_for_a_component() {
+        let kubelet = FakeNode::with_processes(V1_FILES)
+            .usage_of("kubelet")
+            .expect("it runs");
         assert_eq!(
             kubelet.cpu_us, 160_000,
             "by its process: 16 ticks of 10 ms; its group's are the whole node's"
@@ -362,36 +452,22 @@ mod tests {
 
     #[test]
     fn the_agent_does_not_stay_in_the_root_of_cgroup_v2() {
-        let moved = |group: &str, controllers: &str| {
-            let cgroup = format!("proc/{}/cgroup", std::process::id());
-            let dir = tree(&[(&cgroup, group), (controllers, "cpu memory\n")]);
-            Groups::below(dir.path().join("cg")).leave_root(&Proc::below(dir.path().join("proc")));
-            read_to_string(dir.path().join("cg/joinder/cgroup.procs")).is_ok_and(|text| text == "0")
-        };
-        assert!(moved("0::/\n", "cg/cgroup.controllers"));
-        assert!(!moved("0::/init.scope\n", "cg/cgroup.controllers"));
+        assert!(leaves_root("0::/\n", "cg/cgroup.controllers"));
+        assert!(!leaves_root("0::/init.scope\n", "cg/cgroup.controllers"));
         assert!(
-            !moved("2:cpuacct:/\n0::/\n", "cg/cpuacct/cgroup.procs"),
+            !leaves_root("2:cpuacct:/\n0::/\n", "cg/cpuacct/cgroup.procs"),
             "cgroup v1"
         );
     }
 
     #[test]
-    fn without_control_groups_the_reason_is_told() {
-        let dir = tree(&[]);
-        let (groups, proc) = (
-            Groups::below(dir.path().join("cg")),
-            Proc::below(dir.path().join("proc")),
-        );
-        assert!(
-            groups
-                .node(&proc)
-                .is_err_and(|e| e.contains("cpuacct.usage"))
-        );
-        assert_eq!(
-            seen(SECOND, "kubelet").1,
-            None,
-            "what does not run is not found"
-        );
+    fn without_cgroups_the_error_names_the_missing_file() {
+        let error = FakeNode::new(&[]).usage().expect_err("no cgroups");
+        assert!(error.to_string().contains("cpuacct.usage"), "{error}");
+    }
+
+    #[test]
+    fn a_component_that_does_not_run_has_no_usage() {
+        assert_eq!(FakeNode::with_processes(V2_FILES).usage_of("kubelet"), None);
     }
 }

@@ -1,8 +1,6 @@
 //! The host's end of a connection to an agent: sends calls, and returns each reply to its caller.
 
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,174 +11,108 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::protocol::{Call, CallResult, Reply, Request};
+use super::protocol::{Call, CallResult, NO_CALL_ID, Request, write_message};
+use super::reply_router::{ReplyDecoder, ReplyRouter};
 use crate::sys::clock::human;
-use crate::sys::lock;
+use crate::sys::process::Pipe;
 use crate::sys::wait::{extended, timeout};
 
-/// The longest line that is accepted from an agent, since a node may be hostile. A list of all pods of a large cluster has
-/// several megabytes.
-const LONGEST: usize = 64 << 20;
-/// How much of its standard error is kept.
-const LAST: usize = 16 << 10;
-
-/// The beginning of each request and reply, up to the id of its call.
-const ID_PREFIX: &str = r#"{"id":"#;
-
-/// If an agent cannot be written to, how long to wait for its error output.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+/// No more of an agent's standard error is collected above this size.
+const STDERR_LIMIT_BYTES: usize = 16 << 10;
+/// If an agent cannot be written to, how long to wait for its standard error.
+const STDERR_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why an agent did not do what it was asked to do.
 #[derive(Debug, Error)]
 pub enum AgentError {
     /// The connection ended: the node or the agent has exited.
-    #[error("lost the agent in {node}{}", if said.is_empty() { String::new() } else { format!(": {said}") })]
+    #[error("lost the agent in {node}{}", after_colon(.detail))]
     Lost {
-        /// The node.
         node: String,
-        /// The agent's standard error, or the engine's error.
-        said: String,
+        /// The agent's standard error, or the engine's error; may be empty.
+        detail: String,
     },
     /// The agent reported an error.
     #[error("{node}: {why}")]
     Refused {
-        /// The node.
         node: String,
-        /// The error.
+        // RENAME: reason
         why: String,
     },
-    /// The agent did not answer in time.
     #[error("{node}: the agent did not answer in {}", human(extended(*limit)))]
-    Late {
-        /// The node.
-        node: String,
-        /// The limit.
-        limit: Duration,
-    },
+    // RENAME: TimedOut
+    Late { node: String, limit: Duration },
 }
 
-pub(super) type Calls = Arc<Mutex<Inner>>;
-
-#[derive(Default)]
-pub(super) struct Inner {
-    open: HashMap<u64, mpsc::UnboundedSender<CallResult>>,
-    /// Why the connection has ended; the first reason is kept.
-    lost: Option<String>,
-    /// Why the last line that belongs to no call could not be read.
-    stray_line: Option<String>,
+fn after_colon(detail: &str) -> String {
+    if detail.is_empty() {
+        String::new()
+    } else {
+        format!(": {detail}")
+    }
 }
 
-/// Ends all open calls: no more replies can come.
-fn lose(calls: &Calls, said: &str) {
-    let mut inner = lock(calls);
-    let reasons = [said.trim().to_owned()]
-        .into_iter()
-        .chain(inner.stray_line.take());
-    let reasons: Vec<String> = reasons.filter(|reason| !reason.is_empty()).collect();
-    inner.lost.get_or_insert_with(|| reasons.join("; "));
-    inner.open.clear();
-}
+/// Some of the agent's output, or the engine's error.
+pub type OutputChunk = Result<(Pipe, Bytes), String>;
 
 /// A connection to the agent of one node. Dropping it ends the agent and all processes that it runs.
 pub struct Agent {
     node: String,
-    next: AtomicU64,
-    out: mpsc::UnboundedSender<Request>,
-    calls: Calls,
+    next_id: AtomicU64,
+    requests: mpsc::UnboundedSender<Request>,
+    router: ReplyRouter,
     /// The two tasks that transfer bytes; they end with the connection, or when this is dropped.
     _tasks: JoinSet<()>,
 }
 
-impl Drop for Agent {
-    fn drop(&mut self) {
-        lose(&self.calls, "the connection was closed");
-    }
-}
-
-/// One piece of the agent's output.
-pub type Piece = Result<(super::Pipe, Bytes), String>;
-
 impl Agent {
     /// Connects to an agent over its standard input and output.
+    // RENAME: connect
     pub fn over(
         node: &str,
-        mut input: impl AsyncWrite + Unpin + Send + 'static,
-        mut output: impl Stream<Item = Piece> + Unpin + Send + 'static,
+        input: impl AsyncWrite + Unpin + Send + 'static,
+        output: impl Stream<Item = OutputChunk> + Unpin + Send + 'static,
     ) -> Self {
-        let (out, mut requests) = mpsc::unbounded_channel::<Request>();
-        let calls = Calls::default();
-        let end = CancellationToken::new();
-        let ended = end.clone();
+        let (requests, request_queue) = mpsc::unbounded_channel();
+        let router = ReplyRouter::default();
+        let output_ended = CancellationToken::new();
+
         let mut tasks = JoinSet::new();
-        let asked = calls.clone();
-        tasks.spawn(async move {
-            while let Some(request) = requests.recv().await {
-                let Ok(mut line) = serde_json::to_vec(&request) else {
-                    continue;
-                };
-                line.push(b'\n');
-                let written = async {
-                    input.write_all(&line).await?;
-                    input.flush().await
-                };
-                if let Err(e) = written.await {
-                    // its output may say why; without this, the open calls would wait forever
-                    let _ = timeout(LAST_WORDS, ended.cancelled()).await;
-                    lose(&asked, &format!("cannot write to it: {e}"));
-                    return;
-                }
-            }
-            let _ = input.shutdown().await;
-        });
-        let heard = calls.clone();
-        tasks.spawn(async move {
-            let (mut line, mut said) = (Vec::new(), String::new());
-            while let Some(piece) = output.next().await {
-                match piece {
-                    Ok((super::Pipe::Out, bytes)) => apply(&bytes, &mut line, &heard),
-                    Ok((super::Pipe::Err, _)) if said.len() > LAST => {}
-                    Ok((super::Pipe::Err, bytes)) => {
-                        said.push_str(&String::from_utf8_lossy(&bytes[..bytes.len().min(LAST)]))
-                    }
-                    Err(e) => said.push_str(&e),
-                }
-            }
-            lose(&heard, &said);
-            end.cancel();
-        });
+        tasks.spawn(write_requests(
+            request_queue,
+            input,
+            router.clone(),
+            output_ended.clone(),
+        ));
+        tasks.spawn(read_replies(output, router.clone(), output_ended));
+
         Self {
             node: node.to_owned(),
-            next: AtomicU64::new(1),
-            out,
-            calls,
+            next_id: AtomicU64::new(1),
+            requests,
+            router,
             _tasks: tasks,
         }
     }
 
     /// Starts a call; returns the stream of its replies.
     pub fn call(&self, call: Call) -> Replies {
-        let id = self.next.fetch_add(1, Ordering::Relaxed);
-        let (tx, rx) = mpsc::unbounded_channel();
-        {
-            let mut inner = lock(&self.calls);
-            if inner.lost.is_none() {
-                inner.open.insert(id, tx);
-            }
-        }
-        let _ = self.out.send(Request { id, call });
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let receiver = self.router.open_call(id);
+        // if the connection has ended, the replies say so
+        let _ = self.requests.send(Request { id, call });
+
         Replies {
             id,
-            rx,
-            calls: self.calls.clone(),
-            out: self.out.clone(),
+            receiver,
+            router: self.router.clone(),
+            requests: self.requests.clone(),
             node: self.node.clone(),
         }
     }
 
     /// Makes a call that has one reply.
-    ///
-    /// # Errors
-    /// [`AgentError`].
+    // RENAME: request
     pub async fn ask(&self, call: Call, limit: Duration) -> Result<CallResult, AgentError> {
         let mut replies = self.call(call);
         timeout(limit, replies.next())
@@ -192,99 +124,86 @@ impl Agent {
     }
 }
 
-pub(super) fn apply(bytes: &[u8], line: &mut Vec<u8>, calls: &Calls) {
-    for byte in bytes {
-        if *byte != b'\n' {
-            // a line that is too long is no longer valid JSON, so its call fails
-            if line.len() < LONGEST {
-                line.push(*byte);
-            }
-            continue;
-        }
-        match serde_json::from_slice::<Reply>(line) {
-            Ok(reply) => deliver(reply, calls),
-            Err(error) => report_unreadable(line, &error, calls),
-        }
-        line.clear();
+impl Drop for Agent {
+    fn drop(&mut self) {
+        self.router.close("the connection was closed");
     }
 }
 
-/// Passes a reply to its caller.
-fn deliver(
-    Reply {
-        mut id,
-        said: result,
-    }: Reply,
-    calls: &Calls,
+async fn write_requests(
+    mut queue: mpsc::UnboundedReceiver<Request>,
+    mut input: impl AsyncWrite + Unpin,
+    router: ReplyRouter,
+    output_ended: CancellationToken,
 ) {
-    // An agent that cannot read a request replies with the id 0, and quotes the request.
-    if let (0, CallResult::Failed { why }) = (id, &result) {
-        id = find_call_id(why).unwrap_or(id);
+    while let Some(request) = queue.recv().await {
+        if let Err(error) = write_message(&mut input, &request).await {
+            // its output may give a better reason
+            let _ = timeout(STDERR_TIMEOUT, output_ended.cancelled()).await;
+            // otherwise the open calls would wait forever
+            router.close(&format!("cannot write to it: {error}"));
+            return;
+        }
     }
-
-    let mut inner = lock(calls);
-    let is_last = result.is_last();
-    let is_abandoned = inner
-        .open
-        .get(&id)
-        .is_some_and(|caller| caller.send(result).is_err());
-    if is_last || is_abandoned {
-        inner.open.remove(&id);
-    }
+    let _ = input.shutdown().await;
 }
 
-/// Fails the call that the line belongs to. The call stays open, so that it is cancelled when its caller gives up.
-fn report_unreadable(line: &[u8], error: &serde_json::Error, calls: &Calls) {
-    let why = format!("cannot read a reply of the agent: {error}");
-    let id = find_call_id(&String::from_utf8_lossy(line));
+async fn read_replies(
+    mut output: impl Stream<Item = OutputChunk> + Unpin,
+    router: ReplyRouter,
+    output_ended: CancellationToken,
+) {
+    let mut decoder = ReplyDecoder::new(router.clone());
+    let mut errors = String::new();
 
-    let mut inner = lock(calls);
-    match id.and_then(|id| inner.open.get(&id)) {
-        Some(caller) => drop(caller.send(CallResult::Failed { why })),
-        None => inner.stray_line = Some(why),
+    while let Some(chunk) = output.next().await {
+        match chunk {
+            Ok((Pipe::Out, bytes)) => decoder.feed(&bytes),
+            Ok((Pipe::Err, _)) if errors.len() > STDERR_LIMIT_BYTES => {}
+            Ok((Pipe::Err, mut bytes)) => {
+                bytes.truncate(STDERR_LIMIT_BYTES);
+                errors.push_str(&String::from_utf8_lossy(&bytes));
+            }
+            Err(engine_error) => errors.push_str(&engine_error),
+        }
     }
-}
 
-/// The id of the first request or reply in a text, which need not be valid JSON.
-fn find_call_id(text: &str) -> Option<u64> {
-    let (_, rest) = text.split_once(ID_PREFIX)?;
-    rest.trim_start()
-        .split(|c: char| !c.is_ascii_digit())
-        .next()?
-        .parse()
-        .ok()
+    router.close(&errors);
+    output_ended.cancel();
 }
 
 /// The replies to one call. Dropping it cancels the call.
 pub struct Replies {
     id: u64,
-    rx: mpsc::UnboundedReceiver<CallResult>,
-    calls: Calls,
-    out: mpsc::UnboundedSender<Request>,
+    receiver: mpsc::UnboundedReceiver<CallResult>,
+    router: ReplyRouter,
+    requests: mpsc::UnboundedSender<Request>,
     node: String,
 }
 
 impl Replies {
-    /// The next reply.
+    /// Waits for the next reply.
     ///
     /// # Errors
     /// [`AgentError::Refused`] if it is [`CallResult::Failed`], [`AgentError::Lost`] if no more can come.
     pub async fn next(&mut self) -> Result<CallResult, AgentError> {
-        let node = self.node.clone();
-        match self.rx.recv().await {
-            Some(CallResult::Failed { why }) => Err(AgentError::Refused { node, why }),
-            Some(said) => Ok(said),
+        match self.receiver.recv().await {
+            Some(CallResult::Failed { why }) => Err(AgentError::Refused {
+                node: self.node.clone(),
+                why,
+            }),
+            Some(result) => Ok(result),
             None => Err(AgentError::Lost {
-                node,
-                said: lock(&self.calls).lost.clone().unwrap_or_default(),
+                node: self.node.clone(),
+                detail: self.router.close_reason().unwrap_or_default(),
             }),
         }
     }
 
-    /// Cancels a call; its last reply still comes.
+    /// Cancels the call; its last reply still comes.
     pub fn cancel(&self) {
-        let _ = self.out.send(Request {
-            id: 0,
+        let _ = self.requests.send(Request {
+            id: NO_CALL_ID,
             call: Call::Cancel { of: self.id },
         });
     }
@@ -292,8 +211,8 @@ impl Replies {
 
 impl Drop for Replies {
     fn drop(&mut self) {
-        let open = lock(&self.calls).open.remove(&self.id).is_some();
-        if open {
+        let was_open = self.router.remove_call(self.id);
+        if was_open {
             self.cancel();
         }
     }
@@ -306,159 +225,160 @@ mod tests {
     use futures_util::stream;
     use tokio::io::{AsyncBufReadExt, BufReader, DuplexStream, Lines, duplex};
 
-    use super::super::Pipe;
     use super::*;
+    use crate::agent::protocol::Reply;
+    use crate::agent::reply_router::MAX_LINE_BYTES;
+    use crate::sys::clock::Stamp;
+
+    const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
+    const MIB: usize = 1 << 20;
+    const EXIT_SUCCESS: CallResult = CallResult::Exited {
+        code: Some(0),
+        signal: None,
+    };
 
     /// The node's end of a connection.
-    struct Far {
+    struct FakeNode {
         requests: Lines<BufReader<DuplexStream>>,
-        output: mpsc::UnboundedSender<Piece>,
+        output: mpsc::UnboundedSender<OutputChunk>,
     }
 
-    impl Far {
-        async fn request(&mut self) -> Request {
-            let line = self
-                .requests
-                .next_line()
-                .await
-                .expect("read")
-                .expect("a request");
-            serde_json::from_str(&line).expect("JSON")
+    impl FakeNode {
+        async fn next_line(&mut self) -> String {
+            let line = self.requests.next_line().await.expect("read");
+            line.expect("a request")
         }
 
-        fn reply(&self, id: u64, said: CallResult) {
-            let line = serde_json::to_string(&Reply { id, said }).expect("JSON") + "\n";
+        async fn next_request(&mut self) -> Request {
+            serde_json::from_str(&self.next_line().await).expect("JSON")
+        }
+
+        fn write(&self, pipe: Pipe, bytes: &[u8]) {
+            let chunk = Ok((pipe, Bytes::copy_from_slice(bytes)));
+            self.output.send(chunk).expect("the host reads");
+        }
+
+        fn reply(&self, id: u64, result: CallResult) {
+            let line = serde_json::to_string(&Reply { id, said: result }).expect("JSON") + "\n";
             // in two pieces, since an engine does not send whole lines
-            let (a, b) = line.split_at(line.len() / 2);
-            for part in [a, b] {
-                self.output
-                    .send(Ok((Pipe::Out, Bytes::copy_from_slice(part.as_bytes()))))
-                    .expect("somebody listens");
-            }
+            let (front, back) = line.as_bytes().split_at(line.len() / 2);
+            self.write(Pipe::Out, front);
+            self.write(Pipe::Out, back);
         }
     }
 
-    fn connect() -> (Agent, Far) {
+    fn connect() -> (Agent, FakeNode) {
         let (input, requests) = duplex(1024);
-        let (output, pieces) = mpsc::unbounded_channel();
-        let pieces = stream::unfold(pieces, async |mut pieces| {
-            pieces.recv().await.map(|piece| (piece, pieces))
-        });
-        (
-            Agent::over("cp-1", input, pieces.boxed()),
-            Far {
-                requests: BufReader::new(requests).lines(),
-                output,
-            },
-        )
+        let (output, mut chunks) = mpsc::unbounded_channel();
+        let chunks = stream::poll_fn(move |context| chunks.poll_recv(context));
+
+        let node = FakeNode {
+            requests: BufReader::new(requests).lines(),
+            output,
+        };
+        (Agent::over("cp-1", input, chunks), node)
     }
 
-    fn run() -> Call {
+    fn run_call() -> Call {
         Call::Run {
             argv: vec!["x".into()],
             env: BTreeMap::new(),
         }
     }
 
-    const LIMIT: Duration = Duration::from_secs(5);
+    async fn next_error(replies: &mut Replies) -> AgentError {
+        let reply = timeout(REPLY_TIMEOUT, replies.next()).await;
+        reply.expect("a reply in time").expect_err("the call fails")
+    }
+
+    #[track_caller]
+    fn assert_starts_with(error: &AgentError, prefix: &str) {
+        assert!(error.to_string().starts_with(prefix), "{error}");
+    }
 
     #[tokio::test(start_paused = true)]
-    async fn replies_find_who_asked_in_any_order() {
-        let (agent, mut far) = connect();
-        let (mut a, mut b) = (agent.call(run()), agent.call(Call::Usage));
-        let (first, second) = (far.request().await, far.request().await);
+    async fn replies_reach_their_callers_in_any_order() {
+        let (agent, mut node) = connect();
+        let mut run = agent.call(run_call());
+        let mut usage = agent.call(Call::Usage);
+
+        let run_request = node.next_request().await;
+        let usage_request = node.next_request().await;
+        assert!(matches!(run_request.call, Call::Run { .. }));
+        assert!(matches!(usage_request.call, Call::Usage));
+
+        node.reply(usage_request.id, CallResult::Done);
+        node.reply(run_request.id, CallResult::Started { pid: 1 });
+        node.reply(run_request.id, EXIT_SUCCESS);
+        assert!(matches!(usage.next().await, Ok(CallResult::Done)));
         assert!(matches!(
-            (&first.call, &second.call),
-            (Call::Run { .. }, Call::Usage)
+            run.next().await,
+            Ok(CallResult::Started { pid: 1 })
         ));
-        far.reply(second.id, CallResult::Done);
-        far.reply(first.id, CallResult::Started { pid: 1 });
-        far.reply(
-            first.id,
-            CallResult::Exited {
-                code: Some(0),
-                signal: None,
-            },
-        );
-        assert!(matches!(b.next().await, Ok(CallResult::Done)));
-        assert!(matches!(a.next().await, Ok(CallResult::Started { pid: 1 })));
         assert!(matches!(
-            a.next().await,
+            run.next().await,
             Ok(CallResult::Exited { code: Some(0), .. })
         ));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn long_lines_are_read_endless_ones_left_out_and_noise_is_bounded() {
-        let (agent, mut far) = connect();
-        let mut replies = agent.call(run());
-        let id = far.request().await.id;
-        let text = "x".repeat(10 << 20);
-        far.reply(
+    async fn long_lines_are_read_overlong_ones_are_skipped_and_stderr_is_bounded() {
+        let (agent, mut node) = connect();
+        let mut replies = agent.call(run_call());
+        let id = node.next_request().await.id;
+
+        let long = "x".repeat(10 * MIB);
+        node.reply(
             id,
             CallResult::Line {
                 pipe: Pipe::Out,
-                seen: crate::sys::clock::Stamp::now(),
-                text: text.clone(),
+                seen: Stamp::now(),
+                text: long.clone(),
                 more: false,
             },
         );
         assert!(
-            matches!(replies.next().await, Ok(CallResult::Line { text: got, .. }) if got == text),
+            matches!(replies.next().await, Ok(CallResult::Line { text, .. }) if text == long),
             "10 MiB in one line"
         );
-        for _ in 0..LONGEST / (1 << 20) + 2 {
-            far.output
-                .send(Ok((Pipe::Out, Bytes::from(vec![b'{'; 1 << 20]))))
-                .expect("sent");
+
+        for _ in 0..MAX_LINE_BYTES / MIB + 2 {
+            node.write(Pipe::Out, &vec![b'{'; MIB]);
         }
-        far.output
-            .send(Ok((
-                Pipe::Out,
-                Bytes::from_static(b"\n\xff\xfe not JSON\n"),
-            )))
-            .expect("sent");
-        far.reply(
-            id,
-            CallResult::Exited {
-                code: Some(0),
-                signal: None,
-            },
-        );
+        node.write(Pipe::Out, b"\n\xff\xfe not JSON\n");
+        node.reply(id, EXIT_SUCCESS);
         assert!(
             matches!(replies.next().await, Ok(CallResult::Exited { .. })),
             "later lines are still read"
         );
+
         for _ in 0..100 {
-            far.output
-                .send(Ok((Pipe::Err, Bytes::from(vec![b'e'; 1 << 20]))))
-                .expect("sent");
+            node.write(Pipe::Err, &vec![b'e'; MIB]);
         }
-        drop(far);
-        let lost = agent
-            .call(run())
-            .next()
-            .await
-            .expect_err("it is lost")
-            .to_string();
-        assert!(lost.len() < 3 * LAST, "{} bytes", lost.len());
+        drop(node);
+        let message = next_error(&mut agent.call(run_call())).await.to_string();
+        assert!(
+            message.len() < 3 * STDERR_LIMIT_BYTES,
+            "{} bytes",
+            message.len()
+        );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_lost_connection_is_told_with_what_the_agent_wrote_to_standard_error() {
-        let (agent, far) = connect();
-        let mut before = agent.call(run());
-        far.output
-            .send(Ok((Pipe::Err, Bytes::from_static(b"exec format error\n"))))
-            .expect("sent");
-        drop(far);
-        let error = before.next().await.expect_err("it is lost");
+    async fn a_lost_connection_is_reported_with_the_agents_stderr() {
+        let (agent, node) = connect();
+        let mut replies = agent.call(run_call());
+        node.write(Pipe::Err, b"exec format error\n");
+        drop(node);
+
+        let error = next_error(&mut replies).await;
         assert_eq!(
             error.to_string(),
             "lost the agent in cp-1: exec format error"
         );
+
         let error = agent
-            .ask(Call::Hello, LIMIT)
+            .ask(Call::Hello, REPLY_TIMEOUT)
             .await
             .expect_err("it stays lost");
         assert!(matches!(error, AgentError::Lost { .. }), "{error}");
@@ -466,77 +386,69 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn an_agent_that_takes_no_more_requests_is_lost() {
-        let (agent, far) = connect();
-        let Far { requests, output } = far;
-        drop(requests);
-        let mut replies = agent.call(run());
-        let error = timeout(LIMIT, replies.next())
-            .await
-            .expect("a reply in time")
-            .expect_err("it is lost");
-        assert!(
-            error
-                .to_string()
-                .starts_with("lost the agent in cp-1: cannot write to it"),
-            "{error}"
-        );
-        drop(output);
+        let (agent, node) = connect();
+        drop(node.requests);
+
+        let error = next_error(&mut agent.call(run_call())).await;
+
+        assert_starts_with(&error, "lost the agent in cp-1: cannot write to it");
+        drop(node.output);
     }
 
     #[tokio::test(start_paused = true)]
     async fn replies_that_outlive_their_agent_end() {
-        let (agent, _far) = connect();
-        let mut replies = agent.call(run());
+        let (agent, _node) = connect();
+        let mut replies = agent.call(run_call());
         drop(agent);
-        let said = timeout(LIMIT, replies.next())
-            .await
-            .expect("a reply in time");
-        assert!(matches!(said, Err(AgentError::Lost { .. })), "{said:?}");
+
+        let error = next_error(&mut replies).await;
+        assert!(matches!(error, AgentError::Lost { .. }), "{error:?}");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn late_and_refused_are_told_apart() {
-        let (agent, mut far) = connect();
-        let error = agent.ask(Call::Usage, LIMIT).await.expect_err("no answer");
+    async fn a_timeout_and_a_refusal_are_different_errors() {
+        let (agent, mut node) = connect();
+        let error = agent
+            .ask(Call::Usage, REPLY_TIMEOUT)
+            .await
+            .expect_err("no answer");
         assert_eq!(error.to_string(), "cp-1: the agent did not answer in 5.0s");
-        let late = far.request().await.id;
+
+        let timed_out = node.next_request().await.id;
         assert!(
-            matches!(far.request().await.call, Call::Cancel { of } if of == late),
+            matches!(node.next_request().await.call, Call::Cancel { of: id } if id == timed_out),
             "a call without a receiver is cancelled"
         );
-        let answer = async {
-            let id = far.request().await.id;
-            far.reply(late, CallResult::Done);
-            far.reply(
+
+        let refuse = async {
+            let id = node.next_request().await.id;
+            node.reply(timed_out, CallResult::Done);
+            node.reply(
                 id,
                 CallResult::Failed {
                     why: "no etcd".into(),
                 },
             );
         };
-        let (error, ()) = tokio::join!(agent.ask(Call::Usage, LIMIT), answer);
-        assert_eq!(error.expect_err("refused").to_string(), "cp-1: no etcd");
+        let (result, ()) = tokio::join!(agent.ask(Call::Usage, REPLY_TIMEOUT), refuse);
+        assert_eq!(result.expect_err("refused").to_string(), "cp-1: no etcd");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn dropped_replies_cancel_a_call_that_goes_on_and_no_other() {
-        let (agent, mut far) = connect();
-        let mut done = agent.call(run());
-        let id = far.request().await.id;
-        far.reply(
-            id,
-            CallResult::Exited {
-                code: Some(0),
-                signal: None,
-            },
-        );
-        done.next().await.expect("it ended");
-        drop(done);
-        let going = agent.call(run());
-        let id = far.request().await.id;
-        drop(going);
+    async fn dropped_replies_cancel_only_a_call_that_still_runs() {
+        let (agent, mut node) = connect();
+        let mut ended = agent.call(run_call());
+        let ended_id = node.next_request().await.id;
+        node.reply(ended_id, EXIT_SUCCESS);
+        ended.next().await.expect("it ended");
+        drop(ended);
+
+        let running = agent.call(run_call());
+        let running_id = node.next_request().await.id;
+        drop(running);
+
         assert!(
-            matches!(far.request().await.call, Call::Cancel { of } if of == id),
+            matches!(node.next_request().await.call, Call::Cancel { of: id } if id == running_id),
             "the one that had ended is not cancelled"
         );
     }
@@ -547,33 +459,21 @@ mod tests {
             r#"{"id":1,"said":{"say":"from-the-future"}}"#,
             r#"noise {"id":1,"said":{"sa"#,
         ] {
-            let (agent, mut far) = connect();
-            let (mut broken, mut other) = (agent.call(run()), agent.call(run()));
-            far.output
-                .send(Ok((Pipe::Out, Bytes::from(format!("{line}\n")))))
-                .expect("sent");
-            far.reply(2, CallResult::Done);
+            let (agent, mut node) = connect();
+            let mut broken = agent.call(run_call());
+            let mut other = agent.call(run_call());
+            node.write(Pipe::Out, format!("{line}\n").as_bytes());
+            node.reply(2, CallResult::Done);
 
-            let error = timeout(LIMIT, broken.next())
-                .await
-                .expect("it does not wait")
-                .expect_err("it fails");
-            assert!(
-                error
-                    .to_string()
-                    .starts_with("cp-1: cannot read a reply of the agent: "),
-                "{error}"
-            );
+            let error = next_error(&mut broken).await;
+            assert_starts_with(&error, "cp-1: cannot read a reply of the agent: ");
             assert!(matches!(other.next().await, Ok(CallResult::Done)));
 
             drop(broken);
-            let requests = [
-                far.request().await,
-                far.request().await,
-                far.request().await,
-            ];
+            node.next_request().await;
+            node.next_request().await;
             assert!(
-                matches!(requests[2].call, Call::Cancel { of: 1 }),
+                matches!(node.next_request().await.call, Call::Cancel { of: 1 }),
                 "the process must not run on"
             );
         }
@@ -581,48 +481,28 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_request_that_the_agent_cannot_read_fails_its_call() {
-        let (agent, mut far) = connect();
-        let mut replies = agent.call(run());
-        let request = far
-            .requests
-            .next_line()
-            .await
-            .expect("read")
-            .expect("a request");
-        far.reply(
-            0,
+        let (agent, mut node) = connect();
+        let mut replies = agent.call(run_call());
+        let request = node.next_line().await;
+        node.reply(
+            NO_CALL_ID,
             CallResult::Failed {
                 why: format!("not a request: unknown variant: {request}"),
             },
         );
 
-        let error = timeout(LIMIT, replies.next())
-            .await
-            .expect("it does not wait")
-            .expect_err("it fails");
-        assert!(
-            error
-                .to_string()
-                .starts_with("cp-1: not a request: unknown variant"),
-            "{error}"
-        );
+        let error = next_error(&mut replies).await;
+        assert_starts_with(&error, "cp-1: not a request: unknown variant");
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_line_of_no_call_is_reported_when_the_connection_ends() {
-        let (agent, far) = connect();
-        let mut replies = agent.call(run());
-        far.output
-            .send(Ok((Pipe::Out, Bytes::from_static(b"exec failed\n"))))
-            .expect("sent");
-        drop(far);
+        let (agent, node) = connect();
+        let mut replies = agent.call(run_call());
+        node.write(Pipe::Out, b"exec failed\n");
+        drop(node);
 
-        let error = replies.next().await.expect_err("it is lost");
-        assert!(
-            error
-                .to_string()
-                .starts_with("lost the agent in cp-1: cannot read a reply"),
-            "{error}"
-        );
+        let error = next_error(&mut replies).await;
+        assert_starts_with(&error, "lost the agent in cp-1: cannot read a reply");
     }
 }

@@ -1,131 +1,172 @@
 //! Does the container runtime answer? containerd listens on its socket before its CRI is ready; if kubeadm starts in between, its
 //! preflight checks fail with "server is not initialized yet".
 
-use std::error::Error;
+use std::io;
 
 use bytes::Bytes;
-use h2::client;
+use h2::client::{self, SendRequest};
 use hyper::Request;
+use thiserror::Error;
 use tokio::net::UnixStream;
 
-use super::proxy::{status, whole};
+use super::proxy::{GrpcStatus, read_body};
 
 /// Exists in each version of the CRI since Kubernetes 1.26, and needs no pod.
-const VERSION: &str = "http://localhost/runtime.v1.RuntimeService/Version";
+const VERSION_URL: &str = "http://localhost/runtime.v1.RuntimeService/Version";
 /// gRPC's frame around a message without fields: not compressed, no bytes.
-const EMPTY: [u8; 5] = [0; 5];
+const EMPTY_MESSAGE: [u8; 5] = [0; 5];
 
-/// Asks the runtime at a socket for its version, and accepts any.
-///
-/// # Errors
-/// Why it does not answer, with the runtime's own message if there is one.
-pub(super) async fn ready(socket: &str) -> Result<(), String> {
-    ask(socket).await.map_err(|e| format!("{socket}: {e}"))
+#[derive(Debug, Error)]
+#[error("{socket}: {source}")]
+pub(super) struct CriError {
+    socket: String,
+    source: VersionCallError,
 }
 
-async fn ask(socket: &str) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let (sender, connection) = client::handshake(UnixStream::connect(socket).await?).await?;
-    let request = Request::post(VERSION)
+#[derive(Debug, Error)]
+enum VersionCallError {
+    #[error(transparent)]
+    Connect(#[from] io::Error),
+    #[error(transparent)]
+    InvalidRequest(#[from] http::Error),
+    #[error(transparent)]
+    Http2(#[from] h2::Error),
+    #[error("the connection ended")]
+    ConnectionClosed,
+    #[error("the connection ended: {0}")]
+    ConnectionFailed(#[source] h2::Error),
+    #[error("{message}")]
+    Refused { message: String },
+    #[error("gRPC status {code}")]
+    RefusedWithoutMessage { code: u32 },
+    #[error("no gRPC status")]
+    NoStatus,
+}
+
+/// Asks the runtime at a socket for its version, and accepts any.
+pub(super) async fn check_ready(socket: &str) -> Result<(), CriError> {
+    call_version(socket).await.map_err(|source| CriError {
+        socket: socket.to_owned(),
+        source,
+    })
+}
+
+async fn call_version(socket: &str) -> Result<(), VersionCallError> {
+    let stream = UnixStream::connect(socket).await?;
+    let (sender, connection) = client::handshake(stream).await?;
+    let request = Request::post(VERSION_URL)
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .body(())?;
-    let answer = async {
-        let (response, mut body) = sender.ready().await?.send_request(request, false)?;
-        body.send_data(Bytes::from_static(&EMPTY), true)?;
-        let response = response.await?;
-        let ended = status(response.headers());
-        // an error has headers only
-        if ended.0.is_some() {
-            return Ok(ended);
-        }
-        Ok::<_, h2::Error>(status(
-            &whole(response.into_body())
-                .await?
-                .trailers
-                .unwrap_or_default(),
-        ))
+
+    let GrpcStatus { code, message } = tokio::select! {
+        status = send_empty_message(sender, request) => status?,
+        ended = connection => return Err(match ended {
+            Ok(()) => VersionCallError::ConnectionClosed,
+            Err(error) => VersionCallError::ConnectionFailed(error),
+        }),
     };
-    let ended = tokio::select! {
-        ended = answer => ended?,
-        ended = connection => {
-            return Err(format!("the connection ended{}", ended.err().map(|e| format!(": {e}")).unwrap_or_default()).into());
-        }
-    };
-    match ended {
-        (Some(0), _) => Ok(()),
-        (Some(code), said) if said.is_empty() => Err(format!("gRPC status {code}").into()),
-        (Some(_), said) => Err(said.into()),
-        (None, _) => Err("no gRPC status".into()),
+
+    match code {
+        Some(GrpcStatus::OK) => Ok(()),
+        Some(code) if message.is_empty() => Err(VersionCallError::RefusedWithoutMessage { code }),
+        Some(_) => Err(VersionCallError::Refused { message }),
+        None => Err(VersionCallError::NoStatus),
     }
+}
+
+async fn send_empty_message(
+    sender: SendRequest<Bytes>,
+    request: Request<()>,
+) -> Result<GrpcStatus, h2::Error> {
+    let (response, mut request_body) = sender.ready().await?.send_request(request, false)?;
+    request_body.send_data(Bytes::from_static(&EMPTY_MESSAGE), true)?;
+    let response = response.await?;
+
+    // an error has headers only
+    let status = GrpcStatus::from_headers(response.headers());
+    if status.code.is_some() {
+        return Ok(status);
+    }
+
+    let body = read_body(response.into_body()).await?;
+    Ok(GrpcStatus::from_headers(&body.trailers.unwrap_or_default()))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use hyper::{HeaderMap, Response};
     use tokio::net::UnixListener;
 
-    /// A runtime that answers one call with this status, in trailers or in headers alone.
-    async fn asked(code: &'static str, said: &'static str, trailing: bool) -> Result<(), String> {
-        let folder = tempfile::tempdir().expect("a folder");
-        let path = folder.path().join("cri.sock");
-        let listener = UnixListener::bind(&path).expect("a socket");
-        let runtime = async {
-            let (stream, _) = listener.accept().await.expect("a caller");
-            let mut server = h2::server::handshake(stream).await.expect("a handshake");
-            while let Some(call) = server.accept().await {
-                let Ok((request, mut respond)) = call else {
-                    break;
-                };
-                assert_eq!(request.uri().path(), "/runtime.v1.RuntimeService/Version");
-                let status = || [("grpc-status", code), ("grpc-message", said)];
-                if !trailing {
-                    let response = status()
-                        .into_iter()
-                        .fold(Response::builder(), |response, (name, value)| {
-                            response.header(name, value)
-                        });
-                    respond
-                        .send_response(response.body(()).expect("a response"), true)
+    use super::*;
+
+    #[derive(Clone, Copy)]
+    enum StatusIn {
+        Headers,
+        Trailers,
+    }
+
+    /// A runtime that answers each call of one client with this status.
+    async fn serve_runtime(listener: UnixListener, status: HeaderMap, position: StatusIn) {
+        let (stream, _) = listener.accept().await.expect("a caller");
+        let mut server = h2::server::handshake(stream).await.expect("a handshake");
+
+        while let Some(Ok((request, mut respond))) = server.accept().await {
+            assert_eq!(request.uri().path(), "/runtime.v1.RuntimeService/Version");
+            let mut response = Response::new(());
+            match position {
+                StatusIn::Headers => {
+                    *response.headers_mut() = status.clone();
+                    respond.send_response(response, true).expect("sent");
+                }
+                StatusIn::Trailers => {
+                    let mut body = respond.send_response(response, false).expect("sent");
+                    body.send_data(Bytes::from_static(&EMPTY_MESSAGE), false)
                         .expect("sent");
-                    continue;
+                    body.send_trailers(status.clone()).expect("sent");
                 }
-                let mut body = respond
-                    .send_response(Response::new(()), false)
-                    .expect("sent");
-                body.send_data(Bytes::from_static(&EMPTY), false)
-                    .expect("sent");
-                let mut trailers = HeaderMap::new();
-                for (name, value) in status() {
-                    trailers.insert(name, value.parse().expect("a value"));
-                }
-                body.send_trailers(trailers).expect("sent");
             }
-        };
-        let path = path.to_string_lossy().into_owned();
-        tokio::select! {
-            answer = ready(&path) => answer.map_err(|e| e.replace(&path, "SOCKET")),
-            () = runtime => Err("the runtime went away first".into()),
         }
+    }
+
+    /// The error's text, if a runtime with this status is not ready.
+    async fn readiness_error(code: &str, message: &str, position: StatusIn) -> Option<String> {
+        let folder = tempfile::tempdir().expect("a folder");
+        let socket = folder.path().join("cri.sock").display().to_string();
+        let listener = UnixListener::bind(&socket).expect("a socket");
+
+        let mut status = HeaderMap::new();
+        status.insert("grpc-status", code.parse().expect("a value"));
+        status.insert("grpc-message", message.parse().expect("a value"));
+
+        let error = tokio::select! {
+            result = check_ready(&socket) => result.err()?,
+            () = serve_runtime(listener, status, position) => panic!("the runtime went away first"),
+        };
+        Some(error.to_string().replace(&socket, "SOCKET"))
     }
 
     #[tokio::test]
     async fn a_socket_that_answers_before_its_runtime_is_not_ready() {
-        assert_eq!(asked("0", "", true).await, Ok(()));
-        for trailing in [false, true] {
-            let said = asked("2", "server is not initialized yet", trailing).await;
+        assert_eq!(readiness_error("0", "", StatusIn::Trailers).await, None);
+
+        for position in [StatusIn::Headers, StatusIn::Trailers] {
+            let error = readiness_error("2", "server is not initialized yet", position).await;
             assert_eq!(
-                said,
-                Err("SOCKET: server is not initialized yet".to_owned())
+                error.as_deref(),
+                Some("SOCKET: server is not initialized yet")
             );
         }
-        assert_eq!(
-            asked("12", "", false).await,
-            Err("SOCKET: gRPC status 12".to_owned())
-        );
-        let nobody = ready("/nowhere/cri.sock")
+
+        let error = readiness_error("12", "", StatusIn::Headers).await;
+        assert_eq!(error.as_deref(), Some("SOCKET: gRPC status 12"));
+
+        let error = check_ready("/nowhere/cri.sock")
             .await
             .expect_err("nobody listens");
-        assert!(nobody.starts_with("/nowhere/cri.sock: "), "{nobody}");
+        assert!(
+            error.to_string().starts_with("/nowhere/cri.sock: "),
+            "{error}"
+        );
     }
 }

@@ -1,20 +1,18 @@
 //! An agent for dry runs: it does nothing, reports each command, and answers as if the command had succeeded.
 
 use super::protocol::{Call, CallResult, Reply, Request};
-use crate::sys::clock::Stamp;
 
-/// The reply to one request, as a line; `publish` receives each command.
-pub fn pretend(request: &str, publish: impl FnOnce(&[String])) -> String {
+/// The reply to one request, as a line; empty if there is none.
+// RENAME: dry_run_reply
+pub fn pretend(request: &str, on_command: impl FnOnce(&[String])) -> String {
     let Ok(Request { id, call }) = serde_json::from_str(request) else {
         return String::new();
     };
-    let said = match call {
-        Call::Hello => CallResult::Hello {
-            version: env!("CARGO_PKG_VERSION").into(),
-            now: Stamp::now(),
-        },
+
+    let result = match call {
+        Call::Hello => CallResult::hello(),
         Call::Run { argv, .. } => {
-            publish(&argv);
+            on_command(&argv);
             CallResult::Exited {
                 code: Some(0),
                 signal: None,
@@ -40,5 +38,6 @@ pub fn pretend(request: &str, publish: impl FnOnce(&[String])) -> String {
         | Call::Cancel { .. } => return String::new(),
         _ => CallResult::Done,
     };
-    serde_json::to_string(&Reply { id, said }).unwrap_or_default() + "\n"
+
+    serde_json::to_string(&Reply { id, said: result }).unwrap_or_default() + "\n"
 }

@@ -1,8 +1,9 @@
 //! Follows etcd's log, in containerd's files or, with etcd alone, in etcd's own file: events of members, with the time in the log.
 
 use std::fs::{self, File};
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use serde_json::Value;
 
@@ -10,130 +11,158 @@ use crate::event::upstream::etcd::LOG;
 use crate::event::{MemberId, Notice};
 use crate::sys::clock::Stamp;
 
-const PODS: &str = "/var/log/pods";
-const POD: &str = "kube-system_etcd-";
-/// The most bytes to read at a time.
-const PIECE: u64 = 256 << 10;
+const POD_LOGS_DIR: &str = "/var/log/pods";
+const ETCD_POD_PREFIX: &str = "kube-system_etcd-";
+const MAX_READ_BYTES: u64 = 256 << 10;
+
+#[derive(Debug, PartialEq)]
+pub(super) struct LogEntry {
+    pub(super) time: Stamp,
+    pub(super) notice: Notice,
+}
 
 /// The log of the node's member, across restarts of its container.
 pub(super) struct EtcdLog {
     /// Where containerd writes logs; `None` if the file is known.
-    pods: Option<PathBuf>,
-    file: Option<PathBuf>,
-    offset: u64,
-    rest: Vec<u8>,
+    pod_logs_dir: Option<PathBuf>,
+    file: Option<FollowedFile>,
 }
 
 impl EtcdLog {
     /// The log of this node's etcd pod.
     pub(super) fn of_node() -> Self {
-        Self::below(PODS)
+        Self::in_pod_logs(POD_LOGS_DIR)
     }
 
     /// The log in this file, which may not exist yet.
-    pub(super) fn of_file(file: impl Into<PathBuf>) -> Self {
+    pub(super) fn in_file(path: impl Into<PathBuf>) -> Self {
         Self {
-            pods: None,
-            file: Some(file.into()),
-            offset: 0,
-            rest: Vec::new(),
+            pod_logs_dir: None,
+            file: Some(FollowedFile::new(path.into())),
         }
     }
 
-    fn below(pods: impl Into<PathBuf>) -> Self {
+    fn in_pod_logs(dir: impl Into<PathBuf>) -> Self {
         Self {
-            pods: Some(pods.into()),
+            pod_logs_dir: Some(dir.into()),
             file: None,
-            offset: 0,
-            rest: Vec::new(),
         }
     }
 
     /// What was written since the last call.
-    pub(super) fn look(&mut self) -> Vec<(Stamp, Notice)> {
-        let mut found = Vec::new();
+    pub(super) fn read_new_entries(&mut self) -> Vec<LogEntry> {
         // read one container's log to its end before the next one's
-        if self.read(&mut found) == 0 {
-            let newest = self.newest();
-            if newest.is_some() && newest != self.file {
-                (self.file, self.offset, self.rest) = (newest, 0, Vec::new());
-                self.read(&mut found);
-            }
+        if let Some(entries) = self.file.as_mut().and_then(FollowedFile::read_entries) {
+            return entries;
         }
-        found
-    }
 
-    fn read(&mut self, found: &mut Vec<(Stamp, Notice)>) -> usize {
-        let Some(path) = &self.file else { return 0 };
-        let mut piece = Vec::new();
-        let read = File::open(path).and_then(|mut file| {
-            file.seek(SeekFrom::Start(self.offset))?;
-            file.take(PIECE).read_to_end(&mut piece)
-        });
-        let read = read.unwrap_or(0);
-        self.offset += read as u64;
-        self.rest.append(&mut piece);
-        while let Some(end) = self.rest.iter().position(|byte| *byte == b'\n') {
-            let line: Vec<u8> = self.rest.drain(..=end).collect();
-            found.extend(notice(&String::from_utf8_lossy(&line)));
+        let Some(newest) = self.pod_logs_dir.as_deref().and_then(find_newest_log) else {
+            return Vec::new();
+        };
+        if self.file.as_ref().is_some_and(|file| file.path == newest) {
+            return Vec::new();
         }
-        read
-    }
 
-    /// `PODS/kube-system_etcd-NODE_UID/etcd/N.log`, the newest one.
-    fn newest(&self) -> Option<PathBuf> {
-        let inside = |dir: &Path| {
-            fs::read_dir(dir)
-                .into_iter()
-                .flatten()
-                .flatten()
-                .map(|entry| entry.path())
-                .collect::<Vec<_>>()
-        };
-        let name = |path: &Path| {
-            path.file_name()
-                .map(|name| name.to_string_lossy().into_owned())
-                .unwrap_or_default()
-        };
-        let pods = self
-            .pods
-            .iter()
-            .flat_map(|pods| inside(pods))
-            .filter(|pod| name(pod).starts_with(POD));
-        let logs = pods.flat_map(|pod| inside(&pod.join("etcd")));
-        let numbered = logs
-            .filter_map(|log| Some((name(&log).strip_suffix(".log")?.parse::<u32>().ok()?, log)));
-        let made = |log: &Path| {
-            fs::metadata(log.parent().unwrap_or(log))
-                .and_then(|m| m.modified())
-                .ok()
-        };
-        numbered
-            .max_by_key(|(number, log)| (made(log), *number))
-            .map(|(_, log)| log)
+        let file = self.file.insert(FollowedFile::new(newest));
+        file.read_entries().unwrap_or_default()
     }
 }
 
+struct FollowedFile {
+    path: PathBuf,
+    offset: u64,
+    unparsed: Vec<u8>,
+}
+
+impl FollowedFile {
+    fn new(path: PathBuf) -> Self {
+        Self {
+            path,
+            offset: 0,
+            unparsed: Vec::new(),
+        }
+    }
+
+    /// `None` if the file has not grown, or cannot be read.
+    fn read_entries(&mut self) -> Option<Vec<LogEntry>> {
+        let chunk = self.read_chunk().ok().filter(|chunk| !chunk.is_empty())?;
+        self.offset += chunk.len() as u64;
+        self.unparsed.extend(chunk);
+
+        let mut entries = Vec::new();
+        while let Some(newline) = self.unparsed.iter().position(|byte| *byte == b'\n') {
+            let line: Vec<u8> = self.unparsed.drain(..=newline).collect();
+            if let Some(entry) = parse_line(&String::from_utf8_lossy(&line)) {
+                entries.push(entry);
+            }
+        }
+        Some(entries)
+    }
+
+    fn read_chunk(&self) -> io::Result<Vec<u8>> {
+        let mut file = File::open(&self.path)?;
+        file.seek(SeekFrom::Start(self.offset))?;
+
+        let mut chunk = Vec::new();
+        file.take(MAX_READ_BYTES).read_to_end(&mut chunk)?;
+        Ok(chunk)
+    }
+}
+
+/// The newest `kube-system_etcd-NODE_UID/etcd/RESTARTS.log`.
+fn find_newest_log(pod_logs_dir: &Path) -> Option<PathBuf> {
+    let etcd_pods = list_dir(pod_logs_dir)
+        .into_iter()
+        .filter(|pod| file_name(pod).starts_with(ETCD_POD_PREFIX));
+    let logs = etcd_pods.flat_map(|pod| list_dir(&pod.join("etcd")));
+
+    logs.filter(|log| restart_count(log).is_some())
+        .max_by_key(|log| (folder_modified(log), restart_count(log)))
+}
+
+fn restart_count(log: &Path) -> Option<u32> {
+    file_name(log).strip_suffix(".log")?.parse().ok()
+}
+
+fn folder_modified(log: &Path) -> Option<SystemTime> {
+    fs::metadata(log.parent()?).ok()?.modified().ok()
+}
+
+/// Empty if the folder cannot be read.
+fn list_dir(dir: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = fs::read_dir(dir) else {
+        return Vec::new();
+    };
+    entries.flatten().map(|entry| entry.path()).collect()
+}
+
+fn file_name(path: &Path) -> String {
+    path.file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned()
+}
+
 /// Parses a line, in containerd's format `TIME stderr F {"level":…,"ts":…,"msg":…}` or in etcd's own.
-pub(super) fn notice(line: &str) -> Option<(Stamp, Notice)> {
+pub(super) fn parse_line(line: &str) -> Option<LogEntry> {
     let json = &line[line.find('{')?..];
+    // most lines are not worth parsing
     if !LOG.iter().any(|(message, ..)| json.contains(message)) {
         return None;
     }
-    let entry: Value = serde_json::from_str(json.trim_end()).ok()?;
-    let said = entry["msg"].as_str()?;
-    let (_, word, about) = LOG.iter().find(|(message, ..)| said == *message)?;
-    let member = entry[*about]
+
+    let fields: Value = serde_json::from_str(json.trim_end()).ok()?;
+    let message = fields["msg"].as_str()?;
+    let &(_, kind, member_field) = LOG.iter().find(|(known, ..)| *known == message)?;
+    let member = fields[member_field]
         .as_str()
         .and_then(|id| id.parse::<MemberId>().ok());
-    let at = Stamp::of_wall(entry["ts"].as_str()?.parse().ok()?);
-    Some((
-        at,
-        Notice::EtcdLog {
-            word: *word,
-            member,
-        },
-    ))
+    let wall_time = fields["ts"].as_str()?.parse().ok()?;
+
+    Some(LogEntry {
+        time: Stamp::from_wall(wall_time),
+        notice: Notice::EtcdLog { word: kind, member },
+    })
 }
 
 #[cfg(test)]
@@ -147,41 +176,51 @@ mod tests {
     const SERVES: &str = r#"2026-12-01T16:53:47.473786278Z stderr F {"level":"info","ts":"2026-12-01T16:53:47.473563Z","caller":"embed/serve.go:139","msg":"ready to serve client requests"}"#;
 
     #[test]
-    fn a_line_is_told_at_etcds_own_time() {
-        let (at, said) = notice(ADDED).expect("a notice");
-        assert_eq!(at.wall.to_string(), "2026-12-01T16:53:46.692175Z");
+    fn an_entry_has_the_time_that_etcd_logged() {
+        let entry = parse_line(ADDED).expect("an entry");
+        assert_eq!(entry.time.wall.to_string(), "2026-12-01T16:53:46.692175Z");
         assert_eq!(
-            said,
+            entry.notice,
             Notice::EtcdLog {
                 word: LogMessage::Added,
                 member: Some(MemberId(0xc5fb_9a23_95c2_a7a1))
             }
         );
+
         for line in [
             "",
             "{",
             "x stderr F {\"msg\":\"added member\"",
             "x stderr F {\"msg\":\"not added member\",\"ts\":\"x\"}",
         ] {
-            assert_eq!(notice(line), None, "{line}");
+            assert_eq!(parse_line(line), None, "{line}");
         }
     }
 
+    fn without_containerd_prefix(line: &str) -> &str {
+        &line[line.find('{').expect("JSON")..]
+    }
+
     #[test]
-    fn a_file_of_its_own_is_followed_from_before_it_is_there() {
+    fn a_named_file_is_followed_from_before_it_exists() {
         let dir = tempfile::tempdir().expect("a folder");
-        let file = dir.path().join("etcd.log");
-        let mut log = EtcdLog::of_file(&file);
-        assert_eq!(log.look(), []);
-        let json = |line: &str| line[line.find('{').expect("JSON")..].to_owned();
-        fs::write(&file, format!("{}\n", json(ADDED))).expect("written");
-        assert_eq!(log.look().len(), 1);
-        let mut file = File::options().append(true).open(&file).expect("there");
+        let path = dir.path().join("etcd.log");
+        let mut log = EtcdLog::in_file(&path);
+        assert_eq!(log.read_new_entries(), []);
+
+        fs::write(&path, format!("{}\n", without_containerd_prefix(ADDED))).expect("written");
+        assert_eq!(log.read_new_entries().len(), 1);
+
         // etcd was restarted and appends to the file
-        writeln!(file, "{}", json(SERVES)).expect("written");
-        let words: Vec<Notice> = log.look().into_iter().map(|(_, notice)| notice).collect();
+        let mut file = File::options().append(true).open(&path).expect("it exists");
+        writeln!(file, "{}", without_containerd_prefix(SERVES)).expect("written");
+        let notices: Vec<Notice> = log
+            .read_new_entries()
+            .into_iter()
+            .map(|entry| entry.notice)
+            .collect();
         assert_eq!(
-            words,
+            notices,
             [Notice::EtcdLog {
                 word: LogMessage::Serving,
                 member: None
@@ -194,22 +233,25 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let logs = dir.path().join("kube-system_etcd-cp-1_846c/etcd");
         fs::create_dir_all(&logs).expect("made");
-        let mut log = EtcdLog::below(dir.path());
-        assert_eq!(log.look(), []);
+        let mut log = EtcdLog::in_pod_logs(dir.path());
+        assert_eq!(log.read_new_entries(), []);
+
         let mut file = File::create(logs.join("0.log")).expect("made");
         let (head, tail) = ADDED.split_at(100);
         file.write_all(head.as_bytes()).expect("written");
-        assert_eq!(log.look(), []);
+        assert_eq!(log.read_new_entries(), []);
+
         writeln!(file, "{tail}\nnoise").expect("written");
-        assert_eq!(log.look().len(), 1);
-        assert_eq!(log.look(), []);
+        assert_eq!(log.read_new_entries().len(), 1);
+        assert_eq!(log.read_new_entries(), []);
+
         writeln!(file, "{SERVES}").expect("written");
         fs::write(logs.join("1.log"), format!("{SERVES}\n")).expect("written");
-        let words: Vec<_> = (0..3).flat_map(|_| log.look()).collect();
+        let entries: Vec<_> = (0..3).flat_map(|_| log.read_new_entries()).collect();
         assert_eq!(
-            words.len(),
+            entries.len(),
             2,
-            "the last line of the old file and the first of the new one: {words:?}"
+            "the last line of the old file and the first of the new one: {entries:?}"
         );
     }
 }

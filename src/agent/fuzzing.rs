@@ -5,19 +5,20 @@ use serde::de::DeserializeOwned;
 
 use super::protocol::{Reply, Request};
 pub(crate) use super::proxy::fuzzing::check_proxy_frames;
-use super::{client, etcd, etcd_log, kubelet_log};
+use super::reply_router::{ReplyDecoder, ReplyRouter};
+use super::{etcd, etcd_log, kubelet_log};
 use crate::event::upstream::etcd::{Alarm, Refusal, Rules};
 
 pub(crate) fn check_protocol(input: &[u8]) {
-    client::apply(input, &mut Vec::new(), &client::Calls::default());
+    ReplyDecoder::new(ReplyRouter::default()).feed(input);
 
     for line in input.split(|byte| *byte == b'\n') {
-        assert_can_be_passed_on::<Request>(line);
-        assert_can_be_passed_on::<Reply>(line);
+        assert_round_trips::<Request>(line);
+        assert_round_trips::<Reply>(line);
     }
 }
 
-fn assert_can_be_passed_on<Message: Serialize + DeserializeOwned>(line: &[u8]) {
+fn assert_round_trips<Message: Serialize + DeserializeOwned>(line: &[u8]) {
     let Ok(message) = serde_json::from_slice::<Message>(line) else {
         return;
     };
@@ -32,11 +33,11 @@ fn assert_can_be_passed_on<Message: Serialize + DeserializeOwned>(line: &[u8]) {
 
 pub(crate) fn check_etcd_output(input: &[u8]) {
     let text = String::from_utf8_lossy(input);
-    etcd::metrics(&text);
+    etcd::parse_metrics(&text);
 
     for line in text.lines() {
-        etcd_log::notice(line);
-        kubelet_log::about_the_certificate(line);
+        etcd_log::parse_line(line);
+        kubelet_log::certificate_message(line);
         Alarm::of(line);
         drop(Rules::of(line));
         if let Some(refusal) = Refusal::in_text(line) {

@@ -7,48 +7,55 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio_util::sync::CancellationToken;
 
 use crate::sys::wait::{Patience, last_seen};
 
 /// How long the other processes may take to exit; the engine kills them after 10 s.
-const GRACE: Duration = Duration::from_secs(8);
-const GLANCE: Duration = Duration::from_millis(20);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(8);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Waits for a signal to end, then asks all other processes to end too.
+#[derive(PartialEq, Eq)]
+enum Children {
+    StillRunning,
+    AllExited,
+}
+
+/// Waits for SIGTERM, then asks all other processes to end too.
 ///
 /// # Errors
 /// If it cannot listen for signals.
+// RENAME: run_init_process
 pub async fn idle() -> std::io::Result<()> {
-    let (mut child, mut end) = (
-        signal(SignalKind::child())?,
-        signal(SignalKind::terminate())?,
-    );
+    let mut child_exits = signal(SignalKind::child())?;
+    let mut terminations = signal(SignalKind::terminate())?;
     loop {
         tokio::select! {
-            _ = child.recv() => drop(reap()),
-            _ = end.recv() => break,
-        }
+            _ = child_exits.recv() => reap_children(),
+            _ = terminations.recv() => break,
+        };
     }
+
     if std::process::id() == 1 {
         // all processes that this one can see, except itself
         let _ = kill(Pid::from_raw(-1), Signal::SIGTERM);
     }
-    let patience = Patience {
-        limit: GRACE,
-        every: GLANCE,
-        stop: CancellationToken::new(),
-    };
-    last_seen(&patience, async || reap(), |others| !others).await;
+
+    let options = Patience::without_stop(EXIT_TIMEOUT, EXIT_POLL_INTERVAL);
+    last_seen(
+        &options,
+        async || reap_children(),
+        |children| *children == Children::AllExited,
+    )
+    .await;
     Ok(())
 }
 
-/// Reaps all children that have exited; are there others?
-fn reap() -> bool {
+/// Reaps all children that have exited.
+fn reap_children() -> Children {
     loop {
         match waitpid(None, Some(WaitPidFlag::WNOHANG)) {
-            Ok(WaitStatus::StillAlive) => return true,
-            Err(Errno::ECHILD) => return false,
+            Ok(WaitStatus::StillAlive) => return Children::StillRunning,
+            Err(Errno::ECHILD) => return Children::AllExited,
             _ => {}
         }
     }

@@ -1,5 +1,6 @@
 //! The lines of the kubelet's journal about its certificate request.
 
+use std::io;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -7,59 +8,62 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
 use tokio::time::sleep;
 
-use super::protocol::Answers;
+use super::protocol::Responder;
 use crate::event::Notice;
 use crate::sys::clock::Stamp;
 
 /// Pause before the journal is opened again after it was closed.
-const AGAIN: Duration = Duration::from_secs(5);
+const REOPEN_DELAY: Duration = Duration::from_secs(5);
 /// The source files whose lines are reported: `client-go/util/certificate` and `kubelet/certificate/bootstrap`.
-const FROM: [&str; 3] = [" certificate_manager.go:", " csr.go:", " bootstrap.go:"];
+const CERTIFICATE_SOURCE_FILES: [&str; 3] =
+    [" certificate_manager.go:", " csr.go:", " bootstrap.go:"];
 
 /// Follows the journal until dropped; without a journal, reports nothing.
-pub(super) async fn follow(answers: &Answers) {
+pub(super) async fn follow_journal(responder: &Responder) {
     loop {
+        let _ = report_until_closed(responder).await;
+        sleep(REOPEN_DELAY).await;
+    }
+}
+
+async fn report_until_closed(responder: &Responder) -> io::Result<()> {
+    let mut journalctl = Command::new("journalctl")
         // only new lines: the old ones are in the exported logs
-        let mut command = Command::new("journalctl");
-        command.args([
+        .args([
             "--unit=kubelet",
             "--follow",
             "--lines=0",
             "--output=cat",
             "--quiet",
-        ]);
-        // `kill_on_drop` ends journalctl when this future is dropped
-        command
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .kill_on_drop(true);
-        let child = command.spawn();
-        if let Some((out, _child)) = child
-            .ok()
-            .and_then(|mut child| Some((child.stdout.take()?, child)))
-        {
-            let mut lines = BufReader::new(out).lines();
-            while let Ok(Some(line)) = lines.next_line().await {
-                if let Some(said) = about_the_certificate(&line) {
-                    answers.notice(
-                        Stamp::now(),
-                        Notice::CertificateRequest {
-                            said: said.to_owned(),
-                        },
-                    );
-                }
-            }
+        ])
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null())
+        .kill_on_drop(true)
+        .spawn()?;
+    let Some(stdout) = journalctl.stdout.take() else {
+        return Ok(());
+    };
+
+    let mut lines = BufReader::new(stdout).lines();
+    while let Some(line) = lines.next_line().await? {
+        if let Some(message) = certificate_message(&line) {
+            let notice = Notice::CertificateRequest {
+                said: message.to_owned(),
+            };
+            responder.notice(Stamp::now(), notice);
         }
-        sleep(AGAIN).await;
     }
+    Ok(())
 }
 
 /// The message, if it is about the certificate: `I1201 16:53:45.3  526 csr.go:274] "Certificate signing request is issued"`.
-pub(super) fn about_the_certificate(line: &str) -> Option<&str> {
-    let from = FROM.iter().find(|from| line.contains(*from))?;
-    let (_, said) = line.split_once(from)?.1.split_once("] ")?;
-    Some(said.trim())
+pub(super) fn certificate_message(line: &str) -> Option<&str> {
+    let (_, after_file) = CERTIFICATE_SOURCE_FILES
+        .iter()
+        .find_map(|file| line.split_once(file))?;
+    let (_line_number, message) = after_file.split_once("] ")?;
+    Some(message.trim())
 }
 
 #[cfg(test)]
@@ -67,10 +71,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_request_is_told() {
+    fn only_lines_about_the_certificate_request_are_reported() {
         let refused = r#"E1201 17:01:02.1     526 certificate_manager.go:596] "Failed while requesting a signed certificate from the control plane" err="connection refused""#;
         assert_eq!(
-            about_the_certificate(refused),
+            certificate_message(refused),
             Some(
                 r#""Failed while requesting a signed certificate from the control plane" err="connection refused""#
             )
@@ -81,7 +85,7 @@ mod tests {
             "csr.go:1] x",
             " csr.go:1 x",
         ] {
-            assert_eq!(about_the_certificate(line), None, "{line}");
+            assert_eq!(certificate_message(line), None, "{line}");
         }
     }
 }

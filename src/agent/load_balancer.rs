@@ -7,6 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use std::{fs, io};
 
 use rustls::pki_types::ServerName;
 use tokio::io::copy_bidirectional;
@@ -15,105 +16,123 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tokio_rustls::TlsConnector;
 
-use super::http_client::exchange;
+use super::http_client::{Method, request_over};
 use super::init_process::idle;
 use super::tls::anonymous_client;
 use crate::sys::lock;
 use crate::sys::wait::timeout;
 
 /// The API servers, `ADDRESS:PORT NODE` a line. Never empty: it has a comment where there is no backend.
+// RENAME: BACKENDS_FILE
 pub const BACKENDS: &str = "/kind/backends";
-/// Interval between two checks of a backend, and the timeout of each.
-const CHECK: Duration = Duration::from_secs(1);
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// A backend is down after this many failed checks in a row.
-const FAILURES: u32 = 2;
-/// Timeout of a connection to a backend.
-const CONNECT: Duration = Duration::from_secs(5);
+const FAILURE_THRESHOLD: u32 = 2;
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Forwards connections on `port` until it gets a signal to end.
 ///
 /// # Errors
 /// If it cannot listen on the port or for signals.
-pub async fn balance(port: u16) -> std::io::Result<()> {
+// RENAME: run_load_balancer
+pub async fn balance(port: u16) -> io::Result<()> {
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
-    let pool = Pool {
-        file: BACKENDS.into(),
-        state: Mutex::default(),
-    };
+    let pool = Pool::new(BACKENDS);
+
     tokio::select! {
-        ended = idle() => ended,
-        () = check(&pool) => Ok(()),
-        () = forward(&listener, &pool) => Ok(()),
+        result = idle() => result,
+        () = run_health_checks(&pool) => Ok(()),
+        () = accept_clients(&listener, &pool) => Ok(()),
     }
 }
 
 /// The backends and their health.
 struct Pool {
     file: PathBuf,
-    state: Mutex<State>,
+    state: Mutex<PoolState>,
 }
 
 #[derive(Default)]
-struct State {
+struct PoolState {
     backends: Vec<SocketAddr>,
-    failures: BTreeMap<SocketAddr, u32>,
+    failures_in_a_row: BTreeMap<SocketAddr, u32>,
     turn: usize,
 }
 
-impl Pool {
-    /// The backends in the order in which the next connection tries them: round robin, with those that are down last.
-    fn order(&self) -> Vec<SocketAddr> {
-        let mut state = lock(&self.state);
-        // while the engine replaces the file, it may be missing or empty
-        if let Some(text) = std::fs::read_to_string(&self.file)
-            .ok()
-            .filter(|text| !text.is_empty())
-        {
-            state.backends = text
-                .lines()
-                .filter_map(|line| line.split(' ').next()?.parse().ok())
-                .collect();
-        }
-        state.turn = state.turn.wrapping_add(1);
-        let mut order = state.backends.clone();
-        let first = state.turn.checked_rem(order.len()).unwrap_or(0);
-        order.rotate_left(first);
-        order.sort_by_key(|backend| {
-            state
-                .failures
-                .get(backend)
-                .is_some_and(|count| *count >= FAILURES)
-        });
-        order
-    }
-
-    fn checked(&self, results: &[(SocketAddr, bool)]) {
-        let mut state = lock(&self.state);
-        let count = |backend| state.failures.get(backend).copied().unwrap_or(0);
-        let failures = results
-            .iter()
-            .map(|(backend, ready)| (*backend, if *ready { 0 } else { count(backend) + 1 }))
-            .collect();
-        state.failures = failures;
+impl PoolState {
+    fn failures_of(&self, backend: SocketAddr) -> u32 {
+        self.failures_in_a_row.get(&backend).copied().unwrap_or(0)
     }
 }
 
-async fn forward(listener: &TcpListener, pool: &Pool) {
+impl Pool {
+    fn new(file: impl Into<PathBuf>) -> Self {
+        Self {
+            file: file.into(),
+            state: Mutex::default(),
+        }
+    }
+
+    /// The backends in the order in which the next connection tries them: round robin, with those that are down last.
+    fn next_order(&self) -> Vec<SocketAddr> {
+        let mut state = lock(&self.state);
+        // while the engine replaces the file, it may be missing or empty
+        if let Ok(text) = fs::read_to_string(&self.file)
+            && !text.is_empty()
+        {
+            state.backends = parse_backends(&text);
+        }
+        state.turn = state.turn.wrapping_add(1);
+
+        let mut order = state.backends.clone();
+        let first = state.turn.checked_rem(order.len()).unwrap_or(0);
+        order.rotate_left(first);
+        order.sort_by_key(|backend| state.failures_of(*backend) >= FAILURE_THRESHOLD);
+        order
+    }
+
+    /// Takes whether each backend is ready, and forgets the backends that were not checked.
+    fn record_checks(&self, checks: &[(SocketAddr, bool)]) {
+        let mut state = lock(&self.state);
+        let mut failures = BTreeMap::new();
+        for &(backend, is_ready) in checks {
+            let count = if is_ready {
+                0
+            } else {
+                state.failures_of(backend) + 1
+            };
+            failures.insert(backend, count);
+        }
+        state.failures_in_a_row = failures;
+    }
+}
+
+fn parse_backends(text: &str) -> Vec<SocketAddr> {
+    text.lines()
+        .filter_map(|line| line.split(' ').next()?.parse().ok())
+        .collect()
+}
+
+async fn accept_clients(listener: &TcpListener, pool: &Pool) {
     let mut connections = JoinSet::new();
     loop {
         match listener.accept().await {
-            Ok((client, _)) => drop(connections.spawn(carry(client, pool.order()))),
+            Ok((client, _)) => {
+                connections.spawn(forward_client(client, pool.next_order()));
+            }
             // most likely too many open files: some connections have to end first
-            Err(_) => sleep(CHECK).await,
+            Err(_) => sleep(ACCEPT_RETRY_DELAY).await,
         }
         while connections.try_join_next().is_some() {}
     }
 }
 
 /// Connects a client to the first backend that accepts.
-async fn carry(mut client: TcpStream, order: Vec<SocketAddr>) {
-    for backend in order {
-        if let Ok(Ok(mut server)) = timeout(CONNECT, TcpStream::connect(backend)).await {
+async fn forward_client(mut client: TcpStream, backends: Vec<SocketAddr>) {
+    for backend in backends {
+        if let Ok(Ok(mut server)) = timeout(CONNECT_TIMEOUT, TcpStream::connect(backend)).await {
             let _ = client
                 .set_nodelay(true)
                 .and_then(|()| server.set_nodelay(true));
@@ -123,51 +142,58 @@ async fn carry(mut client: TcpStream, order: Vec<SocketAddr>) {
     }
 }
 
-async fn check(pool: &Pool) {
+async fn run_health_checks(pool: &Pool) {
     // the container does not have the cluster's CA
     let tls = TlsConnector::from(Arc::new(anonymous_client()));
     loop {
         let mut checks = JoinSet::new();
-        for backend in pool.order() {
+        for backend in pool.next_order() {
             let tls = tls.clone();
-            checks.spawn(async move {
-                (
-                    backend,
-                    timeout(CHECK, ready(backend, &tls)).await == Ok(Some(true)),
-                )
-            });
+            checks.spawn(async move { (backend, is_backend_ready(backend, &tls).await) });
         }
-        pool.checked(&checks.join_all().await);
-        sleep(CHECK).await;
+
+        pool.record_checks(&checks.join_all().await);
+        sleep(HEALTH_CHECK_INTERVAL).await;
     }
 }
 
-/// Does `/readyz` answer 200? An API server without etcd still accepts connections.
-async fn ready(backend: SocketAddr, tls: &TlsConnector) -> Option<bool> {
+/// An API server without etcd still accepts connections, so `/readyz` has to answer.
+async fn is_backend_ready(backend: SocketAddr, tls: &TlsConnector) -> bool {
+    let status = timeout(HEALTH_CHECK_TIMEOUT, fetch_readyz_status(backend, tls)).await;
+    status == Ok(Some(200))
+}
+
+async fn fetch_readyz_status(backend: SocketAddr, tls: &TlsConnector) -> Option<u16> {
     let tcp = TcpStream::connect(backend).await.ok()?;
-    let stream = tls
-        .connect(ServerName::IpAddress(backend.ip().into()), tcp)
+    let name = ServerName::IpAddress(backend.ip().into());
+    let stream = tls.connect(name, tcp).await.ok()?;
+
+    let response = request_over(stream, Method::Get, &backend.to_string(), "/readyz")
         .await
         .ok()?;
-    let (status, _) = exchange(stream, &backend.to_string(), "/readyz", None)
-        .await
-        .ok()?;
-    Some(status == 200)
+    Some(response.status)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     use super::*;
 
-    /// A server that answers each connection with its name.
-    async fn server(name: &'static [u8], servers: &mut JoinSet<()>) -> SocketAddr {
+    async fn listen() -> (TcpListener, SocketAddr) {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
             .await
             .expect("a port");
         let address = listener.local_addr().expect("bound");
-        servers.spawn(async move {
+        (listener, address)
+    }
+
+    /// Starts a server that answers each connection with its name.
+    async fn start_backend(name: &'static [u8], tasks: &mut JoinSet<()>) -> SocketAddr {
+        let (listener, address) = listen().await;
+        tasks.spawn(async move {
             while let Ok((mut client, _)) = listener.accept().await {
                 client.write_all(name).await.expect("written");
             }
@@ -175,76 +201,68 @@ mod tests {
         address
     }
 
+    /// The name of the backend that answers; empty if none does.
+    async fn connect(balancer: SocketAddr) -> String {
+        let mut stream = TcpStream::connect(balancer).await.expect("connected");
+        let mut name = String::new();
+        stream.read_to_string(&mut name).await.expect("read");
+        name
+    }
+
+    /// The backends that the next two connections try first.
+    fn first_choices(pool: &Pool) -> BTreeSet<SocketAddr> {
+        [pool.next_order()[0], pool.next_order()[0]].into()
+    }
+
     #[tokio::test]
     async fn connections_go_to_the_backends_in_the_file_that_accept_them() {
-        let (dir, mut tasks) = (tempfile::tempdir().expect("a folder"), JoinSet::new());
-        let (a, b) = (
-            server(b"a", &mut tasks).await,
-            server(b"b", &mut tasks).await,
-        );
-        let pool = Arc::new(Pool {
-            file: dir.path().join("backends"),
-            state: Mutex::default(),
-        });
-        let write = |text: String| std::fs::write(&pool.file, text).expect("written");
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
-            .await
-            .expect("a port");
-        let front = listener.local_addr().expect("bound");
-        let forwarded = pool.clone();
-        tasks.spawn(async move { forward(&listener, &forwarded).await });
-        let ask = async || {
-            let mut answer = String::new();
-            TcpStream::connect(front)
-                .await
-                .expect("connected")
-                .read_to_string(&mut answer)
-                .await
-                .expect("read");
-            answer
-        };
-        assert_eq!(ask().await, "", "no backend");
-        write(format!("# a comment\n{a} cp1\n127.0.0.1:1 cp2\n"));
-        assert_eq!(
-            [ask().await, ask().await, ask().await].concat(),
-            "aaa",
-            "nobody listens at the second"
-        );
-        write(format!("{a} cp1\n{b} cp2\n"));
-        let mut both = [ask().await, ask().await];
-        both.sort();
-        assert_eq!(both.concat(), "ab");
-        write(String::new());
+        let mut tasks = JoinSet::new();
+        let a = start_backend(b"a", &mut tasks).await;
+        let b = start_backend(b"b", &mut tasks).await;
+
+        let dir = tempfile::tempdir().expect("a folder");
+        let file = dir.path().join("backends");
+        let pool = Pool::new(&file);
+        let (listener, balancer) = listen().await;
+        tasks.spawn(async move { accept_clients(&listener, &pool).await });
+        assert_eq!(connect(balancer).await, "", "no backend");
+
+        fs::write(&file, format!("# a comment\n{a} cp1\n127.0.0.1:1 cp2\n")).expect("written");
+        for _ in 0..3 {
+            assert_eq!(connect(balancer).await, "a", "nobody listens at the second");
+        }
+
+        fs::write(&file, format!("{a} cp1\n{b} cp2\n")).expect("written");
+        let mut names = [connect(balancer).await, connect(balancer).await];
+        names.sort();
+        assert_eq!(names, ["a", "b"]);
+
+        fs::write(&file, "").expect("written");
         assert_ne!(
-            ask().await,
+            connect(balancer).await,
             "",
             "an empty file is one that is being written"
         );
-        write("# no backend\n".into());
-        assert_eq!(ask().await, "");
+
+        fs::write(&file, "# no backend\n").expect("written");
+        assert_eq!(connect(balancer).await, "");
     }
 
     #[test]
     fn a_backend_that_fails_two_checks_is_the_last_choice_until_it_answers() {
-        let [a, b]: [SocketAddr; 2] =
-            ["10.0.0.1:6443", "10.0.0.2:6443"].map(|text| text.parse().expect("an address"));
-        let pool = Pool {
-            file: PathBuf::new(),
-            state: Mutex::new(State {
-                backends: vec![a, b],
-                ..State::default()
-            }),
-        };
-        let first = || {
-            [pool.order()[0], pool.order()[0]]
-                .into_iter()
-                .collect::<std::collections::BTreeSet<_>>()
-        };
-        pool.checked(&[(a, false), (b, true)]);
-        assert_eq!(first(), [a, b].into());
-        pool.checked(&[(a, false), (b, true)]);
-        assert_eq!((first(), pool.order().len()), ([b].into(), 2));
-        pool.checked(&[(a, true), (b, true)]);
-        assert_eq!(first(), [a, b].into());
+        let a = SocketAddr::from(([10, 0, 0, 1], 6443));
+        let b = SocketAddr::from(([10, 0, 0, 2], 6443));
+        let pool = Pool::new("");
+        lock(&pool.state).backends = vec![a, b];
+
+        pool.record_checks(&[(a, false), (b, true)]);
+        assert_eq!(first_choices(&pool), [a, b].into());
+
+        pool.record_checks(&[(a, false), (b, true)]);
+        assert_eq!(first_choices(&pool), [b].into());
+        assert_eq!(pool.next_order().len(), 2);
+
+        pool.record_checks(&[(a, true), (b, true)]);
+        assert_eq!(first_choices(&pool), [a, b].into());
     }
 }

@@ -1,56 +1,53 @@
 //! The static pod manifest of etcd, as kubeadm writes it: with which members does a joining node start?
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::event::Notice;
 
-const MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
+const ETCD_MANIFEST: &str = "/etc/kubernetes/manifests/etcd.yaml";
 
 /// Reports the member list in the manifest each time that it changes.
-pub(super) struct Manifest {
+pub(super) struct ManifestWatcher {
     path: PathBuf,
-    reported: Option<Notice>,
+    previous: Option<Notice>,
 }
 
-impl Manifest {
-    /// The manifest of this node.
+impl ManifestWatcher {
     pub(super) fn of_node() -> Self {
-        Self::at(Path::new(MANIFEST))
+        Self::new(ETCD_MANIFEST)
     }
 
-    fn at(path: &Path) -> Self {
+    fn new(path: impl Into<PathBuf>) -> Self {
         Self {
-            path: path.to_owned(),
-            reported: None,
+            path: path.into(),
+            previous: None,
         }
     }
 
     /// The member list, if it has changed since the last call. A manifest that was deleted and written again counts as changed.
-    pub(super) fn look(&mut self) -> Option<Notice> {
-        let notice = std::fs::read_to_string(&self.path)
-            .ok()
-            .and_then(|text| initial_cluster(&text));
-        if notice == self.reported {
+    pub(super) fn detect_change(&mut self) -> Option<Notice> {
+        let manifest = std::fs::read_to_string(&self.path).ok();
+        let current = manifest.as_deref().and_then(parse_initial_cluster);
+        if current == self.previous {
             return None;
         }
-        self.reported.clone_from(&notice);
-        notice
+
+        self.previous.clone_from(&current);
+        current
     }
 }
 
 /// The member's name and the members that it starts with; `None` if the manifest is incomplete.
-fn initial_cluster(manifest: &str) -> Option<Notice> {
-    let entries = flag(manifest, "--initial-cluster=")?
-        .split(',')
-        .map(str::to_owned)
-        .collect();
+fn parse_initial_cluster(manifest: &str) -> Option<Notice> {
+    let members = find_flag(manifest, "--initial-cluster=")?;
+    let name = find_flag(manifest, "--name=")?;
     Some(Notice::InitialCluster {
-        entries,
-        name: Some(flag(manifest, "--name=")?.to_owned()),
+        entries: members.split(',').map(str::to_owned).collect(),
+        name: Some(name.to_owned()),
     })
 }
 
-fn flag<'a>(manifest: &'a str, prefix: &str) -> Option<&'a str> {
+fn find_flag<'a>(manifest: &'a str, prefix: &str) -> Option<&'a str> {
     let mut complete_lines = manifest
         .split_inclusive('\n')
         .filter(|line| line.ends_with('\n'));
@@ -59,33 +56,40 @@ fn flag<'a>(manifest: &'a str, prefix: &str) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
+    const PARTIAL: &str = "  - command:\n    - --initial-cluster=b=https://10.0.0.2:2380,a=htt";
+    const COMPLETE: &str = "  - command:\n    - --initial-cluster-state=existing\n    - --initial-cluster=b=https://10.0.0.2:2380,a=https://10.0.0.1:2380\n    - --name=b\n";
+
     #[test]
-    fn the_members_are_told_once_they_are_whole_and_again_when_they_differ() {
+    fn the_members_are_reported_once_they_are_complete_and_after_each_change() {
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("etcd.yaml");
-        let mut manifest = Manifest::at(&path);
-        assert_eq!(manifest.look(), None);
-        let write = |text: &str| std::fs::write(&path, text).expect("written");
-        let told = |entries: &[&str]| {
-            Some(Notice::InitialCluster {
-                entries: entries.iter().map(|e| (*e).to_owned()).collect(),
-                name: Some("b".into()),
-            })
+        let mut watcher = ManifestWatcher::new(&path);
+        assert_eq!(watcher.detect_change(), None);
+
+        fs::write(&path, PARTIAL).expect("written");
+        assert_eq!(watcher.detect_change(), None, "half of it");
+
+        fs::write(&path, COMPLETE).expect("written");
+        let expected = Notice::InitialCluster {
+            entries: vec![
+                "b=https://10.0.0.2:2380".into(),
+                "a=https://10.0.0.1:2380".into(),
+            ],
+            name: Some("b".into()),
         };
-        write("  - command:\n    - --initial-cluster=b=https://10.0.0.2:2380,a=htt");
-        assert_eq!(manifest.look(), None, "half of it");
-        let whole = "  - command:\n    - --initial-cluster-state=existing\n    - --initial-cluster=b=https://10.0.0.2:2380,a=https://10.0.0.1:2380\n    - --name=b\n";
-        write(whole);
-        assert_eq!(
-            manifest.look(),
-            told(&["b=https://10.0.0.2:2380", "a=https://10.0.0.1:2380"])
+        assert_eq!(watcher.detect_change(), Some(expected));
+        assert_eq!(watcher.detect_change(), None);
+
+        fs::remove_file(&path).expect("removed");
+        assert_eq!(watcher.detect_change(), None);
+        fs::write(&path, COMPLETE).expect("written");
+        assert!(
+            watcher.detect_change().is_some(),
+            "after a reset it is a new one"
         );
-        assert_eq!(manifest.look(), None);
-        std::fs::remove_file(&path).expect("removed");
-        assert_eq!(manifest.look(), None);
-        write(whole);
-        assert!(manifest.look().is_some(), "after a reset it is a new one");
     }
 }

@@ -1,15 +1,19 @@
 //! The part of joinder that runs inside a node, started by one exec, and its protocol: JSON lines on standard input and output.
 //!
-//! `serve` and the modules that it calls run in the node; `client` runs on the host. Other folders use only `client`.
+//! `serve` and the modules that it calls run in the node. `client`, `reply_router`, `remote_process` and `dry_run` run on the host.
 
+mod api_access;
 mod cgroup;
 mod client;
 mod cri;
 mod daemon;
+mod dispatch;
 mod dry_run;
-pub mod etcd;
+mod etcd;
+mod etcd_calls;
 mod etcd_log;
 mod etcd_sampler;
+mod file_error;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 mod http_client;
@@ -19,34 +23,38 @@ mod kubelet_log;
 mod load;
 mod load_balancer;
 mod manifest;
+mod node_registration;
 pub mod pki;
 mod procfs_reader;
 mod protocol;
 mod proxy;
 mod remote_process;
+mod reply_router;
 mod serve;
 mod spawn;
 mod tls;
 mod usage_sampler;
 
-pub use client::{Agent, AgentError, Piece, Replies};
+pub use client::{Agent, AgentError, OutputChunk, Replies};
 pub use dry_run::pretend;
+pub use etcd::{EtcdAccess, MemberChange};
 pub use init_process::idle;
 pub use inspect::InspectOptions;
 pub use load::{Client, Load};
 pub use load_balancer::{BACKENDS, balance};
+pub use node_registration::is_ready;
 pub use protocol::{Call, CallResult, Reply, Request};
 pub use proxy::{Act, Disturb, Side};
 pub use remote_process::{Output, Process};
 pub use serve::serve;
-pub use usage_sampler::is_ready;
 
 pub use crate::sys::process::Pipe;
-pub use etcd::{EtcdAccess, MemberChange};
 
 /// Where joinder is installed in a node. Not below `/tmp` or `/run`: they are tmpfs, which the archive API cannot write to.
+// RENAME: PROGRAM_PATH
 pub const PATH: &str = "/kind/joinder";
 /// The subcommand that runs the agent.
+// RENAME: SUBCOMMAND
 pub const COMMAND: &str = "agent";
 /// The source address of joinder's connections to etcd that are meant to be refused. It tells them from real ones in etcd's log.
 pub const PROBE_SOURCE: std::net::Ipv4Addr = std::net::Ipv4Addr::new(127, 0, 0, 86);

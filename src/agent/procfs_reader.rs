@@ -1,231 +1,240 @@
 //! Finds processes of the node by name, and reads what `/proc` says about them.
 
-use std::fs::{read_dir, read_to_string};
+use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
+
+use procfs::net::InterfaceDeviceStatus;
+use procfs::process::Stat;
+use procfs::{FromRead, ProcessCGroup, ProcessCGroups};
 
 use crate::event::Usage;
 use crate::sys::clock::Stamp;
 use crate::sys::proc;
-
-/// Ticks of `/proc/PID/stat`: `USER_HZ`, which Linux fixes at 100 for all that it shows.
-const TICK_US: u64 = 10_000;
 
 /// A process that was found by name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Component {
     /// The program's name.
     pub(super) name: String,
-    /// Its process.
     pub(super) pid: u32,
-    /// When it started, in ticks since boot; distinguishes it from a later process with the same id.
-    started: u64,
+    /// Since boot; distinguishes it from a later process with the same id.
+    start_ticks: u64,
 }
 
 impl Component {
     /// When it started, to 10 ms.
-    pub(super) fn started(&self) -> Stamp {
+    pub(super) fn start_time(&self) -> Stamp {
         let now = Stamp::now();
-        let mono = self.started.saturating_mul(TICK_US * 1_000).min(now.mono);
-        let ago = Duration::from_nanos(now.mono - mono);
+        let start_ns = self
+            .start_ticks
+            .saturating_mul(proc::MICROS_PER_TICK * 1_000);
+        let mono = start_ns.min(now.mono);
+
+        let age = Duration::from_nanos(now.mono - mono);
         Stamp {
             mono,
-            wall: now.wall.checked_sub(ago).unwrap_or(now.wall),
+            wall: now.wall.checked_sub(age).unwrap_or(now.wall),
         }
     }
 }
 
-/// A line of `/proc/PID/cgroup`.
-#[derive(Clone, Debug)]
-pub(super) struct Group {
-    /// Controllers with commas between them; empty for version 2.
-    pub(super) controllers: String,
-    /// The path below the root that the reader sees.
-    pub(super) path: PathBuf,
+/// Bytes of all interfaces but loopback.
+#[derive(Default)]
+pub(super) struct NetworkTraffic {
+    pub(super) received: u64,
+    pub(super) sent: u64,
 }
 
 /// The kernel's view of processes.
 #[derive(Clone, Debug)]
-pub(super) struct Proc {
+pub(super) struct ProcFs {
     root: PathBuf,
 }
 
-impl Proc {
-    /// The node's own.
+impl ProcFs {
     pub(super) fn of_node() -> Self {
-        Self::below("/proc")
+        Self::new("/proc")
     }
 
-    pub(super) fn below(root: impl Into<PathBuf>) -> Self {
+    pub(super) fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
     }
 
     /// The oldest process of each of these names.
-    pub(super) fn find(&self, names: &[&str]) -> Vec<Component> {
-        let mut found: Vec<Component> = Vec::new();
-        let entries = read_dir(&self.root).into_iter().flatten().flatten();
-        for pid in entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok()) {
-            let Ok(name) = read_to_string(self.root.join(format!("{pid}/comm"))) else {
+    pub(super) fn find_oldest(&self, names: &[&str]) -> Vec<Component> {
+        let mut oldest: Vec<Component> = Vec::new();
+        for pid in self.pids() {
+            let Some(component) = self.component_if_named(pid, names) else {
                 continue;
             };
-            let name = name.trim_end();
-            if !names.contains(&name) {
-                continue;
-            }
-            let Some(started) = self.started(pid) else {
-                continue;
-            };
-            match found.iter_mut().find(|other| other.name == name) {
-                Some(other) if other.started > started => {
-                    (other.pid, other.started) = (pid, started)
-                }
+
+            match oldest.iter_mut().find(|other| other.name == component.name) {
+                Some(other) if component.start_ticks < other.start_ticks => *other = component,
                 Some(_) => {}
-                None => found.push(Component {
-                    name: name.to_owned(),
-                    pid,
-                    started,
-                }),
+                None => oldest.push(component),
             }
         }
-        found
+        oldest
     }
 
-    /// Is it still running?
-    pub(super) fn runs(&self, component: &Component) -> bool {
-        self.started(component.pid) == Some(component.started)
+    pub(super) fn is_running(&self, component: &Component) -> bool {
+        self.running_stat(component.pid)
+            .is_some_and(|stat| stat.starttime == component.start_ticks)
     }
 
-    /// When a process started, in the kernel's ticks; `None` if it has exited, also if it is a zombie.
-    fn started(&self, pid: u32) -> Option<u64> {
-        self.stat(pid, 19)
-    }
-
-    /// The cgroups of a process.
-    pub(super) fn groups(&self, pid: u32) -> Vec<Group> {
-        let text = read_to_string(self.root.join(format!("{pid}/cgroup"))).unwrap_or_default();
-        let group = |line: &str| {
-            let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
-            Some(Group {
-                controllers: controllers.to_owned(),
-                path: path.into(),
-            })
-        };
-        text.lines().filter_map(group).collect()
+    /// The cgroups of a process. That of cgroup v2 lists no controllers.
+    pub(super) fn cgroups(&self, pid: u32) -> Vec<ProcessCGroup> {
+        match ProcessCGroups::from_file(self.process_file(pid, "cgroup")) {
+            Ok(ProcessCGroups(cgroups)) => cgroups,
+            Err(_) => Vec::new(),
+        }
     }
 
     /// What a process has used, as far as the kernel counts it for each process.
     pub(super) fn usage(&self, pid: u32) -> Usage {
-        let ticks = |field| self.stat(pid, field).unwrap_or(0);
-        let number = |file: &str, name: &str| {
-            let text = read_to_string(self.root.join(format!("{pid}/{file}"))).unwrap_or_default();
-            proc::number(&text, name).unwrap_or(0)
-        };
-        let resident = number("status", "VmRSS:") << 10;
+        let status = self.read_process_file(pid, "status").unwrap_or_default();
+        let io = self.read_process_file(pid, "io").unwrap_or_default();
+        let resident = status_bytes(&status, "VmRSS:");
+
         Usage {
-            cpu_us: (ticks(11) + ticks(12)) * TICK_US,
+            cpu_us: self
+                .running_stat(pid)
+                .map_or(0, |stat| proc::cpu_micros(&stat)),
             memory: resident,
-            memory_peak: number("status", "VmHWM:") << 10,
-            rss: number("status", "RssAnon:") << 10,
+            memory_peak: status_bytes(&status, "VmHWM:"),
+            rss: status_bytes(&status, "RssAnon:"),
             working_set: resident,
-            io_read: number("io", "read_bytes:"),
-            io_write: number("io", "write_bytes:"),
+            io_read: proc::find_number(&io, "read_bytes:").unwrap_or(0),
+            io_write: proc::find_number(&io, "write_bytes:").unwrap_or(0),
             ..Usage::default()
         }
     }
 
-    /// Bytes received and sent, without the loopback interface.
-    pub(super) fn network(&self) -> (u64, u64) {
-        let text = read_to_string(self.root.join("net/dev")).unwrap_or_default();
-        let each = text
-            .lines()
-            .skip(2)
-            .filter_map(|line| line.trim().split_once(':'))
-            .filter(|(name, _)| *name != "lo");
-        each.fold((0, 0), |(received, sent), (_, numbers)| {
-            let all: Vec<u64> = numbers
-                .split_whitespace()
-                .map(|n| n.parse().unwrap_or(0))
-                .collect();
-            (
-                received + all.first().unwrap_or(&0),
-                sent + all.get(8).unwrap_or(&0),
-            )
+    pub(super) fn network_traffic(&self) -> NetworkTraffic {
+        let mut traffic = NetworkTraffic::default();
+        let Ok(InterfaceDeviceStatus(interfaces)) =
+            InterfaceDeviceStatus::from_file(self.root.join("net/dev"))
+        else {
+            return traffic;
+        };
+
+        for interface in interfaces
+            .values()
+            .filter(|interface| interface.name != "lo")
+        {
+            traffic.received += interface.recv_bytes;
+            traffic.sent += interface.sent_bytes;
+        }
+        traffic
+    }
+
+    fn pids(&self) -> impl Iterator<Item = u32> {
+        let entries = fs::read_dir(&self.root).into_iter().flatten().flatten();
+        entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+    }
+
+    fn component_if_named(&self, pid: u32, names: &[&str]) -> Option<Component> {
+        let comm = self.read_process_file(pid, "comm")?;
+        let name = comm.trim_end();
+        if !names.contains(&name) {
+            return None;
+        }
+
+        Some(Component {
+            name: name.to_owned(),
+            pid,
+            start_ticks: self.running_stat(pid)?.starttime,
         })
     }
 
-    fn stat(&self, pid: u32, field: usize) -> Option<u64> {
-        proc::stat(
-            &read_to_string(self.root.join(format!("{pid}/stat"))).ok()?,
-            field,
-        )
+    /// `None` if the process has exited, also if it is a zombie.
+    fn running_stat(&self, pid: u32) -> Option<Stat> {
+        proc::parse_running_stat(&self.read_process_file(pid, "stat")?)
     }
+
+    fn read_process_file(&self, pid: u32, name: &str) -> Option<String> {
+        fs::read_to_string(self.process_file(pid, name)).ok()
+    }
+
+    fn process_file(&self, pid: u32, name: &str) -> PathBuf {
+        self.root.join(format!("{pid}/{name}"))
+    }
+}
+
+/// `status` counts memory in KiB.
+fn status_bytes(status: &str, name: &str) -> u64 {
+    proc::find_number(status, name).unwrap_or(0) << 10
 }
 
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
+    use crate::sys::proc::test_support::stat_text;
 
-    /// Files below a folder.
-    pub(in crate::agent) fn tree(files: &[(&str, &str)]) -> tempfile::TempDir {
+    /// A temporary folder with these paths and texts.
+    pub(in crate::agent) fn folder_with(files: &[(&str, &str)]) -> tempfile::TempDir {
         let dir = tempfile::tempdir().expect("a folder");
         for (name, text) in files {
             let path = dir.path().join(name);
-            std::fs::create_dir_all(path.parent().expect("a parent")).expect("made");
-            std::fs::write(path, text).expect("written");
+            fs::create_dir_all(path.parent().expect("a parent")).expect("created");
+            fs::write(path, text).expect("written");
         }
         dir
     }
 
-    fn stat(started: u64) -> String {
-        format!("1 (a) b) S 1 2 3 0 -1 4 5 6 7 8 9 10 11 12 13 14 15 16 {started} 18\n")
+    pub(in crate::agent) fn stat_started_at(ticks: u64) -> String {
+        stat_text(0, 0, ticks)
     }
 
     #[test]
-    fn the_oldest_of_a_name_is_meant_and_its_end_is_noticed() {
-        let dir = tree(&[
+    fn the_oldest_process_of_a_name_is_found_and_its_end_is_noticed() {
+        let dir = folder_with(&[
             ("10/comm", "etcd\n"),
-            ("10/stat", &stat(700)),
+            ("10/stat", &stat_started_at(700)),
             ("9/comm", "etcd\n"),
-            ("9/stat", &stat(800)),
+            ("9/stat", &stat_started_at(800)),
             ("11/comm", "etcdctl\n"),
-            ("11/stat", &stat(1)),
+            ("11/stat", &stat_started_at(1)),
             ("self/comm", "etcd\n"),
         ]);
-        let proc = Proc::below(dir.path());
-        let found = proc.find(&["etcd", "kubelet"]);
+        let proc = ProcFs::new(dir.path());
+        let etcd = Component {
+            name: "etcd".into(),
+            pid: 10,
+            start_ticks: 700,
+        };
+
         assert_eq!(
-            found,
-            [Component {
-                name: "etcd".into(),
-                pid: 10,
-                started: 700
-            }]
+            proc.find_oldest(&["etcd", "kubelet"]),
+            std::slice::from_ref(&etcd)
         );
-        assert!(proc.runs(&found[0]));
-        std::fs::write(dir.path().join("10/stat"), stat(900)).expect("written");
-        assert!(!proc.runs(&found[0]), "another process with the same id");
-        std::fs::write(
-            dir.path().join("10/stat"),
-            stat(700).replace(") S ", ") Z "),
-        )
-        .expect("written");
-        assert!(!proc.runs(&found[0]), "a zombie is not running");
-        assert_eq!(proc.find(&["etcd"])[0].pid, 9);
+        assert!(proc.is_running(&etcd));
+
+        let stat_file = dir.path().join("10/stat");
+        fs::write(&stat_file, stat_started_at(900)).expect("written");
+        assert!(!proc.is_running(&etcd), "another process with the same id");
+
+        fs::write(&stat_file, stat_started_at(700).replace(") S ", ") Z ")).expect("written");
+        assert!(!proc.is_running(&etcd), "a zombie is not running");
+        assert_eq!(proc.find_oldest(&["etcd"])[0].pid, 9);
     }
 
     #[test]
-    fn our_own_process_can_be_read() {
-        let proc = Proc::of_node();
+    fn this_process_can_be_read() {
+        let proc = ProcFs::of_node();
         let pid = std::process::id();
+
         let usage = proc.usage(pid);
         assert!(
             usage.memory > 1 << 20 && usage.memory_peak >= usage.memory,
             "{usage:?}"
         );
-        assert!(!proc.groups(pid).is_empty());
-        let name = read_to_string("/proc/self/comm").expect("a name");
-        let found = proc.find(&[name.trim_end()]);
-        let age = Stamp::now().since(found[0].started());
+        assert!(!proc.cgroups(pid).is_empty());
+
+        let name = fs::read_to_string("/proc/self/comm").expect("a name");
+        let components = proc.find_oldest(&[name.trim_end()]);
+        let age = Stamp::now().since(components[0].start_time());
         assert!(age < Duration::from_hours(24), "{age:?}");
     }
 }

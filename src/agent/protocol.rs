@@ -1,31 +1,35 @@
 //! The messages between host and agent, one JSON object per line.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 
+use super::etcd::{EtcdAccess, MemberChange};
 use super::inspect::InspectOptions;
 use super::load::Load;
 use super::proxy::Disturb;
-use crate::agent::etcd::{EtcdAccess, MemberChange};
 use crate::event::inspection::{AdvertisedUrl, Inspection, Neighbour};
 use crate::event::upstream::etcd::Failure;
 use crate::event::{ClientCall, EtcdCall, EtcdMetrics, EtcdSample, Kept, Member, Notice, Usage};
 use crate::sys::clock::Stamp;
 use crate::sys::process::Pipe;
 
+/// The id of a request that gets no reply, and of the reply to an unreadable request.
+pub(super) const NO_CALL_ID: u64 = 0;
+
 /// Host to agent.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Request {
     /// Chosen by the host; replies have the same id.
     pub id: u64,
-    /// What to do.
     pub call: Call,
 }
 
-/// What an agent can do.
+/// What an agent can do. `etcd` is always the member on the agent's node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case")]
 pub enum Call {
@@ -34,91 +38,95 @@ pub enum Call {
     /// Starts a process in its own group: [`CallResult::Started`], [`CallResult::Line`]s, [`CallResult::Exited`]. If cancelled: SIGTERM to
     /// the group, and SIGKILL after a grace period.
     Run {
-        /// Program and arguments.
         argv: Vec<String>,
-        /// Environment variables, in addition to the agent's own.
+        /// In addition to the agent's environment.
         env: BTreeMap<String, String>,
     },
-    /// Asks a container runtime for its version: [`CallResult::Done`] or [`CallResult::Failed`].
-    Cri {
-        /// Path of its Unix socket.
-        socket: String,
-    },
+    /// Asks the container runtime at a Unix socket for its version: [`CallResult::Done`] or [`CallResult::Failed`].
+    #[serde(rename = "cri")]
+    // RENAME: CheckCri
+    Cri { socket: String },
     /// Asks an API server with the administrator's credentials in the node: [`CallResult::Answer`].
+    #[serde(rename = "get")]
+    // RENAME: ApiGet
     Get {
-        /// The server, `https://IP:PORT`.
+        /// `https://IP:PORT`.
         server: String,
-        /// Path of the request, `/readyz`.
+        /// For example `/readyz`.
         path: String,
     },
-    /// Samples the node's etcd member until cancelled: [`CallResult::Sample`] at each change and once a second.
+    /// Samples the member until cancelled: [`CallResult::Sample`] at each change and once a second.
+    #[serde(rename = "watch")]
+    // RENAME: SampleEtcd
     Watch {
-        /// The member.
         etcd: EtcdAccess,
-        /// Interval between two samples.
+        #[serde(rename = "every")]
+        // RENAME: interval
         every: Duration,
-        /// The same while a learner or an unstarted member exists.
+        /// The interval while a learner or an unstarted member exists.
+        #[serde(rename = "busy")]
+        // RENAME: joining_interval
         busy: Duration,
     },
-    /// The member list after a linearizable read on the node's own member: [`CallResult::Members`].
-    Members {
-        /// The member.
-        etcd: EtcdAccess,
-    },
-    /// The hash of all data of the node's own member: [`CallResult::Noticed`] with [`Notice::DataHash`], then [`CallResult::Done`].
+    /// The member list after a linearizable read: [`CallResult::Members`].
+    Members { etcd: EtcdAccess },
+    /// The hash of all data of the member: [`CallResult::Noticed`] with [`Notice::DataHash`], then [`CallResult::Done`].
     DataHash {
-        /// The member.
         etcd: EtcdAccess,
         /// The last revision to include; default: the newest.
         revision: Option<u64>,
     },
-    /// Changes the member list through the node's own member: [`CallResult::Members`] with the new list, or [`CallResult::Refused`].
+    /// Changes the member list: [`CallResult::Members`] with the new list, or [`CallResult::Refused`].
+    #[serde(rename = "change")]
+    // RENAME: ChangeMembers
     Change {
-        /// The member.
         etcd: EtcdAccess,
-        /// The change.
         change: MemberChange,
     },
-    /// Writes entries to the node's own member: [`CallResult::Done`] or [`CallResult::Refused`].
+    /// Writes entries that only fill the store: [`CallResult::Done`] or [`CallResult::Refused`].
+    #[serde(rename = "put")]
+    // RENAME: Fill
     Put {
-        /// The member.
         etcd: EtcdAccess,
-        /// How many.
         entries: u32,
         /// Bytes of each value.
         size: usize,
     },
-    /// Starts a process that outlives the agent, and appends its output to a file: [`CallResult::Done`].
+    /// Starts a process that outlives the agent: [`CallResult::Done`].
+    #[serde(rename = "spawn")]
+    // RENAME: StartDaemon
     Spawn {
-        /// Program and arguments.
         argv: Vec<String>,
-        /// Environment variables, in addition to the agent's own.
+        /// In addition to the agent's environment.
         env: BTreeMap<String, String>,
-        /// The file.
+        /// The file that its output is appended to.
         log: String,
     },
     /// Ends the oldest process of a name: [`CallResult::Done`] after it has exited.
+    #[serde(rename = "end")]
+    // RENAME: StopDaemon
     End {
-        /// The program's name.
         program: String,
         /// SIGKILL instead of SIGTERM.
         kill: bool,
     },
     /// Is a process of this name running? [`CallResult::Done`] or [`CallResult::Failed`].
-    Runs {
-        /// The program's name.
-        program: String,
-    },
-    /// The metrics of the node's etcd member, from port 2381, which answers even if the member serves no clients: [`CallResult::Answer`].
+    #[serde(rename = "runs")]
+    // RENAME: CheckDaemon
+    Runs { program: String },
+    /// The metrics of the member, from port 2381, which answers even if the member serves no clients: [`CallResult::Answer`].
     Metrics,
     /// What the node has used: [`CallResult::Used`].
     Usage,
     /// Reports until cancelled what the node and its components use, and what happens in the node: [`CallResult::Metered`] at a constant
     /// rate, [`CallResult::Noticed`] for each event.
+    #[serde(rename = "meter")]
+    // RENAME: SampleNode
     Meter {
         /// The name of its Node object.
         node: String,
-        /// Interval between two measurements.
+        #[serde(rename = "every")]
+        // RENAME: interval
         every: Duration,
         /// The file that etcd logs to; default: the log of its pod.
         log: Option<String>,
@@ -127,55 +135,47 @@ pub enum Call {
     /// call and [`CallResult::Disturbed`] for each call that a fault changes, then [`CallResult::Done`]. Also removes its `nft` rule.
     Proxy,
     /// Adds a fault to the node's proxy: [`CallResult::Done`].
+    #[serde(rename = "disturb")]
+    // RENAME: AddFault
     Disturb {
-        /// Which calls, and what happens to them.
+        #[serde(rename = "disturb")]
+        // RENAME: fault
         disturb: Disturb,
     },
     /// Removes a fault from the proxy, and releases the calls that it holds: [`CallResult::Done`].
-    Lift {
-        /// The fault's key.
-        key: String,
-    },
+    #[serde(rename = "lift")]
+    // RENAME: RemoveFault
+    Lift { key: String },
     /// Calls etcd or the API server at a constant rate until cancelled: [`CallResult::Called`] after each call.
-    Load {
-        /// The client's settings.
-        load: Load,
-    },
-    /// Writes data to etcd: [`CallResult::Done`].
+    Load { load: Load },
+    /// Writes this many bytes to keys below `prefix`: [`CallResult::Done`].
     Preload {
-        /// The etcd member.
         etcd: EtcdAccess,
-        /// The prefix of the keys.
         prefix: String,
-        /// How many bytes.
         bytes: u64,
     },
     /// Reads everything that the writers have written below `prefix`: [`CallResult::Kept`].
+    #[serde(rename = "kept")]
+    // RENAME: FinalRead
     Kept {
-        /// The etcd member.
         etcd: EtcdAccess,
-        /// The prefix of the keys.
         prefix: String,
-        /// The node of that member.
+        /// The node of the member.
         node: String,
     },
     /// Inspects this control plane after kubeadm has set it up: [`CallResult::Inspected`].
-    Inspect {
-        /// How.
-        options: InspectOptions,
-    },
+    Inspect { options: InspectOptions },
     /// Connects to the URLs of another control plane: [`CallResult::Reached`].
     Reach {
-        /// The URLs.
         urls: BTreeSet<AdvertisedUrl>,
         /// This node's credentials for etcd.
         etcd: EtcdAccess,
-        /// For how long to try.
         retry_for: Duration,
     },
     /// Cancels a running call.
     Cancel {
-        /// The call's id.
+        #[serde(rename = "of")]
+        // RENAME: call_id
         of: u64,
     },
 }
@@ -185,179 +185,210 @@ pub enum Call {
 pub struct Reply {
     /// The request's id.
     pub id: u64,
-    /// The reply.
+    #[serde(rename = "said")]
+    // RENAME: result
     pub said: CallResult,
 }
 
-/// A reply of the agent.
+/// The content of a reply. A call may have several; see [`Self::is_last`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "say", rename_all = "kebab-case")]
 pub enum CallResult {
-    /// The answer to [`Call::Hello`].
-    Hello {
-        /// The agent's version, which the host compares with its own.
-        version: String,
-        /// Its clocks, which must match the host's.
-        now: Stamp,
-    },
-    /// The process runs.
-    Started {
-        /// Its id in the node.
-        pid: u32,
-    },
-    /// It wrote a line.
+    /// The agent's version and clocks, which must match the host's.
+    Hello { version: String, now: Stamp },
+    /// The process runs, with this id in the node.
+    Started { pid: u32 },
+    /// The process wrote a line.
     Line {
-        /// The stream.
         pipe: Pipe,
         /// When the agent read it.
+        #[serde(rename = "seen")]
+        // RENAME: time
         seen: Stamp,
         /// Without the newline; invalid UTF-8 is written as `\xff`, long lines come in pieces.
         text: String,
-        /// Does the line continue in the next piece?
-        #[serde(default)]
+        /// Whether the line continues in the next piece.
+        #[serde(default, rename = "more")]
+        // RENAME: continues
         more: bool,
     },
-    /// The process has exited. Last of its call.
+    /// The process has exited with a code, or was ended by a signal.
     Exited {
-        /// Exit code; `None` if a signal ended it.
         code: Option<i32>,
-        /// The signal that ended it.
         signal: Option<i32>,
     },
-    /// The answer of an API server or of etcd's metrics. Last of its call.
-    Answer {
-        /// HTTP status.
-        status: u16,
-        /// Body.
-        body: String,
-    },
+    /// The response of an API server or of etcd's metrics.
+    #[serde(rename = "answer")]
+    // RENAME: HttpResponse
+    Answer { status: u16, body: String },
     /// A sample of the member.
-    Sample {
-        /// The sample.
-        sample: EtcdSample,
-    },
-    /// The member list after a linearizable read. Last of its call.
-    Members {
-        /// Sorted by id.
-        members: Vec<Member>,
-    },
-    /// etcd has refused the call or not answered. Last of its call.
+    Sample { sample: EtcdSample },
+    /// The member list, sorted by id.
+    Members { members: Vec<Member> },
+    /// etcd has refused the call or not answered.
     Refused {
-        /// Why.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: String,
         /// Whether the call may have taken effect.
         failure: Failure,
     },
-    /// What the node has used. Last of its call.
-    Used {
-        /// How much.
-        usage: Usage,
-    },
+    /// What the node has used.
+    #[serde(rename = "used")]
+    // RENAME: Usage
+    Used { usage: Usage },
     /// What the node and its components have used so far, and its member's metrics.
+    #[serde(rename = "metered")]
+    // RENAME: NodeSample
     Metered {
-        /// When it was measured.
+        #[serde(rename = "seen")]
+        // RENAME: time
         seen: Stamp,
         /// By component; `node` is the sum of all processes.
+        #[serde(rename = "used")]
+        // RENAME: usage
         used: BTreeMap<String, Usage>,
         /// Only if they have changed since the last report.
         metrics: Option<EtcdMetrics>,
     },
     /// Something has happened in the node.
+    #[serde(rename = "noticed")]
+    // RENAME: Notice
     Noticed {
         /// When, as precisely as is known.
+        #[serde(rename = "seen")]
+        // RENAME: time
         seen: Stamp,
-        /// What.
         notice: Notice,
     },
-    /// The proxy is running.
-    Proxying {
-        /// The port that it listens on.
-        port: u16,
-    },
+    /// The proxy listens on this port.
+    #[serde(rename = "proxying")]
+    // RENAME: ProxyStarted
+    Proxying { port: u16 },
     /// kubeadm's call to etcd has ended.
-    Proxied {
-        /// The call.
-        call: EtcdCall,
-    },
+    #[serde(rename = "proxied")]
+    // RENAME: ProxiedCall
+    Proxied { call: EtcdCall },
     /// A connection from kubeadm to etcd failed in the proxy.
+    #[serde(rename = "unproxied")]
+    // RENAME: ProxyConnectionFailed
     Unproxied {
-        /// The member that kubeadm wanted to reach.
+        /// The member that kubeadm tried to reach.
         endpoint: String,
-        /// Why.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: String,
     },
-    /// A fault has changed a call.
+    /// The fault with this key has changed a call.
+    #[serde(rename = "disturbed")]
+    // RENAME: FaultApplied
     Disturbed {
-        /// The fault's key.
         key: String,
         /// What happened to the call.
+        #[serde(rename = "how")]
+        // RENAME: description
         how: String,
-        /// Is the call held until the fault ends?
+        /// Whether the call is held until the fault ends.
         held: bool,
     },
-    /// A call of one of joinder's clients ended.
-    Called {
-        /// The call.
-        call: ClientCall,
-    },
-    /// What etcd holds. Last of its call.
+    /// A call of one of joinder's clients has ended.
+    #[serde(rename = "called")]
+    // RENAME: ClientCall
+    Called { call: ClientCall },
+    /// What etcd holds.
+    #[serde(rename = "kept")]
+    // RENAME: FinalRead
     Kept {
-        /// The data.
+        #[serde(rename = "kept")]
+        // RENAME: final_read
         kept: Kept,
     },
-    /// The inspection of this node. Last of its call.
-    Inspected {
-        /// What it found.
-        inspection: Box<Inspection>,
-    },
-    /// What this node sees of another one. Last of its call.
-    Reached {
-        /// The result.
-        neighbour: Neighbour,
-    },
-    /// The call has succeeded. Last of its call.
+    /// The inspection of this node.
+    Inspected { inspection: Box<Inspection> },
+    /// What this node sees of another one.
+    Reached { neighbour: Neighbour },
+    /// The call has succeeded.
     Done,
-    /// The call has failed. Last of its call.
+    /// The call has failed.
     Failed {
-        /// Why.
+        #[serde(rename = "why")]
+        // RENAME: reason
         why: String,
     },
 }
 
 impl CallResult {
-    /// Is this the last reply to its call?
+    pub(super) fn hello() -> Self {
+        Self::Hello {
+            version: env!("CARGO_PKG_VERSION").into(),
+            now: Stamp::now(),
+        }
+    }
+
+    /// Whether this is the last reply to its call.
     pub fn is_last(&self) -> bool {
-        !matches!(
-            self,
+        match self {
             Self::Started { .. }
-                | Self::Line { .. }
-                | Self::Sample { .. }
-                | Self::Metered { .. }
-                | Self::Noticed { .. }
-                | Self::Proxying { .. }
-                | Self::Proxied { .. }
-                | Self::Unproxied { .. }
-                | Self::Disturbed { .. }
-                | Self::Called { .. }
-        )
+            | Self::Line { .. }
+            | Self::Sample { .. }
+            | Self::Metered { .. }
+            | Self::Noticed { .. }
+            | Self::Proxying { .. }
+            | Self::Proxied { .. }
+            | Self::Unproxied { .. }
+            | Self::Disturbed { .. }
+            | Self::Called { .. } => false,
+            Self::Hello { .. }
+            | Self::Exited { .. }
+            | Self::Answer { .. }
+            | Self::Members { .. }
+            | Self::Refused { .. }
+            | Self::Used { .. }
+            | Self::Kept { .. }
+            | Self::Inspected { .. }
+            | Self::Reached { .. }
+            | Self::Done
+            | Self::Failed { .. } => true,
+        }
     }
 }
 
 /// Sends the replies to one request.
 #[derive(Clone)]
-pub(super) struct Answers {
-    pub(super) id: u64,
-    pub(super) to: mpsc::UnboundedSender<Reply>,
+pub(super) struct Responder {
+    id: u64,
+    replies: mpsc::UnboundedSender<Reply>,
 }
 
-impl Answers {
-    /// Sends a reply; does nothing if the host is gone.
-    pub(super) fn say(&self, said: CallResult) {
-        let _ = self.to.send(Reply { id: self.id, said });
+impl Responder {
+    pub(super) fn new(id: u64, replies: mpsc::UnboundedSender<Reply>) -> Self {
+        Self { id, replies }
+    }
+
+    /// Does nothing if the host is gone.
+    pub(super) fn send(&self, result: CallResult) {
+        let _ = self.replies.send(Reply {
+            id: self.id,
+            said: result,
+        });
     }
 
     /// Reports that something has happened in the node.
-    pub(super) fn notice(&self, seen: Stamp, notice: Notice) {
-        self.say(CallResult::Noticed { seen, notice });
+    pub(super) fn notice(&self, time: Stamp, notice: Notice) {
+        self.send(CallResult::Noticed { seen: time, notice });
     }
+}
+
+/// Writes a request or a reply as one line. One that cannot be serialized is skipped.
+pub(super) async fn write_message(
+    output: &mut (impl AsyncWrite + Unpin),
+    message: &impl Serialize,
+) -> io::Result<()> {
+    let Ok(mut line) = serde_json::to_vec(message) else {
+        return Ok(());
+    };
+    line.push(b'\n');
+
+    output.write_all(&line).await?;
+    output.flush().await
 }

@@ -9,23 +9,25 @@ use crate::sys::process::Pipe;
 use crate::sys::stop::Stop;
 
 /// A process that an agent runs. Dropping it ends the process with its group.
+// RENAME: RemoteProcess
 pub struct Process {
     replies: Replies,
-    stopped: bool,
+    is_stopped: bool,
 }
 
-/// An event of a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
+// RENAME: ProcessEvent
 pub enum Output {
     /// It wrote a line.
     Line {
-        /// The stream.
         pipe: Pipe,
         /// When the agent read it.
+        // RENAME: time
         seen: Stamp,
         /// Without the newline; a long line in pieces.
         text: String,
         /// Does the line continue in the next piece?
+        // RENAME: continues
         more: bool,
     },
     /// It has exited; nothing follows.
@@ -44,10 +46,11 @@ impl Agent {
     }
 
     /// The same, with additional environment variables.
+    // RENAME: run_with_env
     pub fn run_with(&self, argv: Vec<String>, env: BTreeMap<String, String>) -> Process {
         Process {
             replies: self.call(Call::Run { argv, env }),
-            stopped: false,
+            is_stopped: false,
         }
     }
 }
@@ -62,8 +65,8 @@ impl Process {
         loop {
             tokio::select! {
                 output = self.next() => return Some(output),
-                () = stop.soft.cancelled(), if !self.stopped => {
-                    self.stopped = true;
+                () = stop.soft.cancelled(), if !self.is_stopped => {
+                    self.is_stopped = true;
                     self.replies.cancel();
                 }
                 () = stop.hard.cancelled() => return None,
@@ -73,7 +76,7 @@ impl Process {
 
     /// Was it asked to end?
     pub fn is_stopped(&self) -> bool {
-        self.stopped
+        self.is_stopped
     }
 
     /// The next event, regardless of any stop.

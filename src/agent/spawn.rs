@@ -1,66 +1,106 @@
 //! Runs one process in its own group: forwards its lines, and ends everything that it has started.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::os::unix::process::ExitStatusExt;
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child, Command};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
-use super::protocol::{Answers, CallResult};
+use super::protocol::{CallResult, Responder};
 use crate::sys::clock::Stamp;
 use crate::sys::process::{Lines, Pipe};
 use crate::sys::wait::{Attempt, Patience, timeout, wait};
 
 /// How long to read output after the process has exited: a child that it left behind may keep the pipe open forever.
-const DRAIN: Duration = Duration::from_secs(1);
-/// Interval between two checks of a group that was asked to end.
-const GLANCE: Duration = Duration::from_millis(20);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+const GROUP_POLL_INTERVAL: Duration = Duration::from_millis(20);
+const CHUNK_BYTES: usize = 16 * 1024;
 
-pub(super) async fn run(
+#[derive(Debug, Error)]
+pub(super) enum ProcessError {
+    #[error("no program named")]
+    NoProgram,
+    #[error("cannot start {program}: {source}")]
+    Start { program: String, source: io::Error },
+    #[error("lost sight of {program}: {source}")]
+    Wait { program: String, source: io::Error },
+}
+
+/// A command that runs in a new process group, without standard input.
+pub(super) struct GroupCommand<'a> {
+    pub(super) program: &'a str,
+    command: Command,
+}
+
+impl<'a> GroupCommand<'a> {
+    pub(super) fn new(
+        argv: &'a [String],
+        env: &BTreeMap<String, String>,
+    ) -> Result<Self, ProcessError> {
+        let (program, arguments) = argv.split_first().ok_or(ProcessError::NoProgram)?;
+
+        let mut command = Command::new(program);
+        command
+            .args(arguments)
+            .envs(env)
+            .process_group(0)
+            .stdin(Stdio::null());
+        Ok(Self { program, command })
+    }
+
+    /// Dropping the child does not end it.
+    pub(super) fn spawn(&mut self, stdout: Stdio, stderr: Stdio) -> Result<Child, ProcessError> {
+        self.command.stdout(stdout).stderr(stderr);
+        self.command.spawn().map_err(|source| ProcessError::Start {
+            program: self.program.to_owned(),
+            source,
+        })
+    }
+}
+
+/// Reports the start and the lines of a process; returns its exit.
+pub(super) async fn run_process(
     argv: &[String],
     env: &BTreeMap<String, String>,
-    answers: &Answers,
+    responder: &Responder,
     stop: &CancellationToken,
     grace: Duration,
-) -> Result<CallResult, String> {
-    let (program, args) = argv.split_first().ok_or("no program named")?;
-    let mut command = Command::new(program);
-    command
-        .args(args)
-        .envs(env)
-        .process_group(0)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
-    let mut child = command
-        .spawn()
-        .map_err(|e| format!("cannot start {program}: {e}"))?;
-    let pid = child.id().unwrap_or(0);
-    answers.say(CallResult::Started { pid });
+) -> Result<CallResult, ProcessError> {
+    let mut command = GroupCommand::new(argv, env)?;
+    let mut child = command.spawn(Stdio::piped(), Stdio::piped())?;
+    responder.send(CallResult::Started {
+        pid: child.id().unwrap_or(0),
+    });
+
     let mut readers = JoinSet::new();
-    if let Some(out) = child.stdout.take() {
-        readers.spawn(forward(out, Pipe::Out, answers.clone()));
+    if let Some(stdout) = child.stdout.take() {
+        readers.spawn(forward_lines(stdout, Pipe::Out, responder.clone()));
     }
-    if let Some(err) = child.stderr.take() {
-        readers.spawn(forward(err, Pipe::Err, answers.clone()));
+    if let Some(stderr) = child.stderr.take() {
+        readers.spawn(forward_lines(stderr, Pipe::Err, responder.clone()));
     }
+
     let status = tokio::select! {
         status = child.wait() => status,
-        () = stop.cancelled() => end_group(&mut child, pid, grace).await,
+        () = stop.cancelled() => end_group(&mut child, grace).await,
     };
-    let _ = timeout(DRAIN, async {
-        while readers.join_next().await.is_some() {}
-    })
-    .await;
-    let status = status.map_err(|e| format!("lost sight of {program}: {e}"))?;
+    let drained = async { while readers.join_next().await.is_some() {} };
+    let _ = timeout(DRAIN_TIMEOUT, drained).await;
+
+    let status = status.map_err(|source| ProcessError::Wait {
+        program: command.program.to_owned(),
+        source,
+    })?;
     Ok(CallResult::Exited {
         code: status.code(),
         signal: status.signal(),
@@ -68,54 +108,53 @@ pub(super) async fn run(
 }
 
 /// Sends SIGTERM to the whole group, and SIGKILL to what is left after `grace`, including children that outlive the process.
-async fn end_group(
-    child: &mut Child,
-    pid: u32,
-    grace: Duration,
-) -> std::io::Result<std::process::ExitStatus> {
-    let group = Pid::from_raw(i32::try_from(pid).unwrap_or(0));
-    // group 0 would be the agent's own group
-    if group.as_raw() > 0 {
-        let end = Instant::now() + grace;
-        let _ = killpg(group, Signal::SIGTERM);
-        let ended = timeout_at(end, child.wait()).await;
-        let patience = Patience {
-            limit: end - Instant::now(),
-            every: GLANCE,
-            stop: CancellationToken::new(),
-        };
-        let empty = wait("end of the process group", &patience, || async {
-            match killpg(group, None) {
-                Err(Errno::ESRCH) => Attempt::Done(()),
-                _ => Attempt::NotYet(String::new()),
-            }
-        });
-        if empty.await.is_err() {
-            let _ = killpg(group, Signal::SIGKILL);
-        }
-        if let Ok(status) = ended {
-            return status;
-        }
+async fn end_group(leader: &mut Child, grace: Duration) -> io::Result<ExitStatus> {
+    let Some(pid) = leader.id().and_then(|pid| i32::try_from(pid).ok()) else {
+        return leader.wait().await;
+    };
+    let group = Pid::from_raw(pid);
+
+    let deadline = Instant::now() + grace;
+    let _ = killpg(group, Signal::SIGTERM);
+    let exit = timeout_at(deadline, leader.wait()).await;
+    if !becomes_empty(group, deadline - Instant::now()).await {
+        let _ = killpg(group, Signal::SIGKILL);
     }
-    child.wait().await
+
+    match exit {
+        Ok(status) => status,
+        Err(_elapsed) => leader.wait().await,
+    }
 }
 
-async fn forward(mut from: impl AsyncRead + Unpin, pipe: Pipe, answers: Answers) {
-    let mut lines = Lines::default();
-    let mut piece = vec![0; 16 * 1024];
-    let say = |text, more| {
-        answers.say(CallResult::Line {
-            pipe,
-            seen: Stamp::now(),
-            text,
-            more,
-        })
-    };
-    while let Ok(n) = from.read(&mut piece).await {
-        if n == 0 {
-            break;
+async fn becomes_empty(group: Pid, limit: Duration) -> bool {
+    let options = Patience::without_stop(limit, GROUP_POLL_INTERVAL);
+    let empty = wait("end of the process group", &options, || async {
+        match killpg(group, None) {
+            Err(Errno::ESRCH) => Attempt::Done(()),
+            _ => Attempt::NotYet(String::new()),
         }
-        lines.feed(&piece[..n], say);
+    });
+    empty.await.is_ok()
+}
+
+async fn forward_lines(mut stream: impl AsyncRead + Unpin, pipe: Pipe, responder: Responder) {
+    let mut lines = Lines::default();
+    let mut chunk = vec![0; CHUNK_BYTES];
+
+    while let Ok(length @ 1..) = stream.read(&mut chunk).await {
+        lines.feed(&chunk[..length], |text, continues| {
+            send_line(&responder, pipe, text, continues);
+        });
     }
-    lines.end(say);
+    lines.end(|text, continues| send_line(&responder, pipe, text, continues));
+}
+
+fn send_line(responder: &Responder, pipe: Pipe, text: String, continues: bool) {
+    responder.send(CallResult::Line {
+        pipe,
+        seen: Stamp::now(),
+        text,
+        more: continues,
+    });
 }

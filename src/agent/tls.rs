@@ -1,48 +1,65 @@
 //! TLS settings from PEM files.
 
-use std::error::Error;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use thiserror::Error;
 
-/// A client that trusts this CA.
-pub(super) fn client(ca: &[u8], cert: &[u8], key: &[u8]) -> Result<ClientConfig, Box<dyn Error>> {
-    let mut roots = RootCertStore::empty();
-    for cert in CertificateDer::pem_slice_iter(ca) {
-        roots.add(cert?)?;
-    }
-    let (chain, key) = pair(cert, key)?;
-    Ok(ClientConfig::builder()
-        .with_root_certificates(roots)
-        .with_client_auth_cert(chain, key)?)
+#[derive(Debug, Error)]
+pub(super) enum TlsError {
+    #[error(transparent)]
+    Pem(#[from] pem::Error),
+    #[error(transparent)]
+    Rustls(#[from] rustls::Error),
 }
 
 /// A certificate and its key.
-pub(super) fn pair(
+pub(super) struct Identity {
+    pub(super) chain: Vec<CertificateDer<'static>>,
+    pub(super) key: PrivateKeyDer<'static>,
+}
+
+impl Identity {
+    pub(super) fn from_pem(cert: &[u8], key: &[u8]) -> Result<Self, TlsError> {
+        let chain = CertificateDer::pem_slice_iter(cert).collect::<Result<_, _>>()?;
+        let key = PrivateKeyDer::from_pem_slice(key)?;
+        Ok(Self { chain, key })
+    }
+}
+
+/// A client that trusts this CA, and presents this certificate.
+pub(super) fn authenticated_client(
+    ca: &[u8],
     cert: &[u8],
     key: &[u8],
-) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), Box<dyn Error>> {
-    Ok((
-        CertificateDer::pem_slice_iter(cert).collect::<Result<_, _>>()?,
-        PrivateKeyDer::from_pem_slice(key)?,
-    ))
+) -> Result<ClientConfig, TlsError> {
+    let mut roots = RootCertStore::empty();
+    for root in CertificateDer::pem_slice_iter(ca) {
+        roots.add(root?)?;
+    }
+
+    let identity = Identity::from_pem(cert, key)?;
+    let config = ClientConfig::builder()
+        .with_root_certificates(roots)
+        .with_client_auth_cert(identity.chain, identity.key)?;
+    Ok(config)
 }
 
 /// A client without a certificate that accepts any server. Only for probes and health checks, which send no secret.
 pub(super) fn anonymous_client() -> ClientConfig {
     ClientConfig::builder()
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyServer))
+        .with_custom_certificate_verifier(Arc::new(AcceptAnyServer))
         .with_no_client_auth()
 }
 
 #[derive(Debug)]
-struct AnyServer;
+struct AcceptAnyServer;
 
-impl ServerCertVerifier for AnyServer {
+impl ServerCertVerifier for AcceptAnyServer {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

@@ -20,9 +20,11 @@ pub(crate) fn seeded() -> Config {
 }
 
 pub(crate) fn texts() -> impl Strategy<Value = String> {
-    let fragment =
-        proptest::sample::select(FRAGMENTS.split(',').collect::<Vec<_>>()).prop_map(str::to_owned);
-    let piece = prop_oneof![5 => fragment, 1 => any::<char>().prop_map(String::from)];
+    let fragments: Vec<&str> = FRAGMENTS.split(',').collect();
+    let fragment = proptest::sample::select(fragments).prop_map(str::to_owned);
+    let character = any::<char>().prop_map(String::from);
+
+    let piece = prop_oneof![5 => fragment, 1 => character];
     proptest::collection::vec(piece, 0..8).prop_map(|pieces| pieces.concat())
 }
 

@@ -20,33 +20,28 @@ pub struct Stamp {
 }
 
 impl Stamp {
-    /// Now, on both clocks.
     pub fn now() -> Self {
         Self {
-            mono: mono_ns(),
+            mono: monotonic_nanos(),
             wall: Timestamp::now(),
         }
     }
 
-    /// The time of a wall clock stamp, assuming that the clock was not changed since.
-    pub fn of_wall(wall: Timestamp) -> Self {
+    /// The stamp of a time on the wall clock, assuming that the clock was not changed since.
+    pub fn from_wall(wall: Timestamp) -> Self {
         let now = Self::now();
-        let ago = now.wall.as_nanosecond() - wall.as_nanosecond();
-        Self {
-            mono: u64::try_from(i128::from(now.mono) - ago).unwrap_or(0),
-            wall,
-        }
+        let age_ns = now.wall.as_nanosecond() - wall.as_nanosecond();
+        let mono = u64::try_from(i128::from(now.mono) - age_ns).unwrap_or(0);
+        Self { mono, wall }
     }
 
     /// This time plus a duration.
     #[must_use]
-    pub fn after(self, time: Duration) -> Self {
-        let mono = self
-            .mono
-            .saturating_add(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
+    pub fn after(self, duration: Duration) -> Self {
+        let nanos = u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX);
         Self {
-            mono,
-            wall: self.wall.checked_add(time).unwrap_or(self.wall),
+            mono: self.mono.saturating_add(nanos),
+            wall: self.wall.checked_add(duration).unwrap_or(self.wall),
         }
     }
 
@@ -56,7 +51,7 @@ impl Stamp {
     }
 }
 
-fn mono_ns() -> u64 {
+fn monotonic_nanos() -> u64 {
     // CLOCK_MONOTONIC always exists on Linux; 0 keeps the stamp readable if it ever does not.
     clock_gettime(ClockId::CLOCK_MONOTONIC).map_or(0, |time| {
         u64::try_from(Duration::from(time).as_nanos()).unwrap_or(0)
@@ -64,13 +59,17 @@ fn mono_ns() -> u64 {
 }
 
 /// A duration as displayed: `83.4s`, `2m03s`, `412ms`.
-pub fn human(took: Duration) -> String {
-    let ms = took.as_millis();
-    match ms {
-        0..1_000 => format!("{ms}ms"),
-        1_000..120_000 => format!("{:.1}s", took.as_secs_f64()),
-        _ if took.as_secs().is_multiple_of(60) => format!("{}m", took.as_secs() / 60),
-        _ => format!("{}m{:02}s", took.as_secs() / 60, took.as_secs() % 60),
+// RENAME: human_duration
+pub fn human(duration: Duration) -> String {
+    let millis = duration.as_millis();
+    let minutes = duration.as_secs() / 60;
+    let seconds = duration.as_secs() % 60;
+
+    match millis {
+        0..1_000 => format!("{millis}ms"),
+        1_000..120_000 => format!("{:.1}s", duration.as_secs_f64()),
+        _ if seconds == 0 => format!("{minutes}m"),
+        _ => format!("{minutes}m{seconds:02}s"),
     }
 }
 
@@ -79,8 +78,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_read_like_a_person_says_them() {
-        for (ms, want) in [
+    fn durations_are_shown_in_a_fitting_unit() {
+        for (ms, expected) in [
             (0, "0ms"),
             (412, "412ms"),
             (999, "999ms"),
@@ -89,21 +88,21 @@ mod tests {
             (123_000, "2m03s"),
             (600_000, "10m"),
         ] {
-            assert_eq!(human(Duration::from_millis(ms)), want);
+            assert_eq!(human(Duration::from_millis(ms)), expected);
         }
     }
 
     #[test]
-    fn a_wall_stamp_finds_its_place_on_the_other_clock() {
+    fn wall_time_is_converted_to_monotonic_time() {
         let now = Stamp::now();
-        let before = Stamp::of_wall(now.wall - Duration::from_secs(2));
-        let apart = now.since(before);
+        let before = Stamp::from_wall(now.wall - Duration::from_secs(2));
+        let difference = now.since(before);
         assert!(
-            apart > Duration::from_millis(1_900) && apart < Duration::from_millis(2_100),
-            "{apart:?}"
+            difference > Duration::from_millis(1_900) && difference < Duration::from_millis(2_100),
+            "{difference:?}"
         );
         assert_eq!(
-            Stamp::of_wall(Timestamp::UNIX_EPOCH).mono,
+            Stamp::from_wall(Timestamp::UNIX_EPOCH).mono,
             0,
             "before the machine booted"
         );

@@ -4,15 +4,17 @@
     reason = "this file is the owner of the environment"
 )]
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// A variable's value; `None` when unset, empty or not UTF-8.
 pub fn var(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|v| !v.is_empty())
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// All variables that are valid UTF-8.
-pub fn all() -> std::collections::BTreeMap<String, String> {
+// RENAME: all_vars
+pub fn all() -> BTreeMap<String, String> {
     std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect()
@@ -22,13 +24,13 @@ pub fn all() -> std::collections::BTreeMap<String, String> {
 pub fn cache_dir() -> PathBuf {
     let base = var("XDG_CACHE_HOME")
         .map(PathBuf::from)
-        .filter(|p| p.is_absolute())
-        .or_else(|| var("HOME").map(|h| PathBuf::from(h).join(".cache")))
+        .filter(|path| path.is_absolute())
+        .or_else(|| var("HOME").map(|home| PathBuf::from(home).join(".cache")))
         .unwrap_or_else(std::env::temp_dir);
     base.join("joinder")
 }
 
 /// Whether this is a CI job (`CI` is set to anything but `false` or `0`).
 pub fn in_ci() -> bool {
-    var("CI").is_some_and(|v| v != "false" && v != "0")
+    var("CI").is_some_and(|value| value != "false" && value != "0")
 }

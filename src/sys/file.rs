@@ -1,12 +1,11 @@
 //! Atomic writes, and safe opening of files.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{self, File, OpenOptions, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
 use nix::fcntl::OFlag;
-
 use tempfile::NamedTempFile;
 
 /// Writes `bytes` to `path` with the given mode, through a temporary file in the same folder and a rename.
@@ -14,18 +13,19 @@ use tempfile::NamedTempFile;
 /// # Errors
 /// File system errors, and if `path` is not [`replaceable`]. `path` is then unchanged.
 pub fn write_atomic(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    use std::os::unix::fs::PermissionsExt;
     replaceable(path)?;
     let dir = path
         .parent()
-        .filter(|p| !p.as_os_str().is_empty())
+        .filter(|parent| !parent.as_os_str().is_empty())
         .unwrap_or(Path::new("."));
-    std::fs::create_dir_all(dir)?;
+    fs::create_dir_all(dir)?;
+
     let mut file = NamedTempFile::new_in(dir)?;
     file.write_all(bytes)?;
     file.as_file()
-        .set_permissions(std::fs::Permissions::from_mode(mode))?;
-    file.persist(path).map_err(|e| e.error)?;
+        .set_permissions(Permissions::from_mode(mode))?;
+
+    file.persist(path).map_err(|failure| failure.error)?;
     Ok(())
 }
 
@@ -41,11 +41,11 @@ pub fn open_regular(path: &Path) -> io::Result<File> {
     if file.metadata()?.is_file() {
         Ok(file)
     } else {
-        Err(no_regular(path))
+        Err(not_regular_error(path))
     }
 }
 
-fn no_regular(path: &Path) -> io::Error {
+fn not_regular_error(path: &Path) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidInput,
         format!("{} is no regular file", path.display()),
@@ -57,12 +57,13 @@ fn no_regular(path: &Path) -> io::Error {
 ///
 /// # Errors
 /// If the path is anything else.
+// RENAME: check_replaceable
 pub fn replaceable(path: &Path) -> io::Result<()> {
-    match std::fs::metadata(path) {
-        Ok(found) if !found.is_file() => Err(no_regular(path)),
+    match fs::metadata(path) {
+        Ok(metadata) if !metadata.is_file() => Err(not_regular_error(path)),
         Ok(_) => Ok(()),
-        Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(e) => Err(e),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
     }
 }
 
@@ -72,40 +73,32 @@ mod tests {
 
     #[test]
     fn writes_with_the_mode_and_leaves_no_temporary_file() {
-        use std::os::unix::fs::PermissionsExt;
         let dir = tempfile::tempdir().expect("a folder");
         let path = dir.path().join("sub/config");
+
         write_atomic(&path, b"one", 0o600).expect("written");
         write_atomic(&path, b"two", 0o600).expect("written again");
-        assert_eq!(std::fs::read(&path).expect("read"), b"two");
-        assert_eq!(
-            std::fs::metadata(&path)
-                .expect("there")
-                .permissions()
-                .mode()
-                & 0o777,
-            0o600
-        );
-        assert_eq!(
-            std::fs::read_dir(path.parent().expect("sub"))
-                .expect("listed")
-                .count(),
-            1
-        );
+
+        assert_eq!(fs::read(&path).expect("read"), b"two");
+        let mode = fs::metadata(&path).expect("it exists").permissions().mode();
+        assert_eq!(mode & 0o777, 0o600);
+        let entries = fs::read_dir(dir.path().join("sub")).expect("listed");
+        assert_eq!(entries.count(), 1);
     }
 
     #[test]
-    fn only_a_regular_file_is_read_and_nobody_waits_at_a_fifo() {
+    fn only_a_regular_file_is_read_and_a_fifo_does_not_block() {
         let dir = tempfile::tempdir().expect("a folder");
-        let (fifo, own) = (dir.path().join("fifo"), dir.path().join("own"));
+        let fifo = dir.path().join("fifo");
+        let regular = dir.path().join("regular");
         nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRUSR).expect("made");
-        std::fs::write(&own, "one").expect("written");
+        fs::write(&regular, "one").expect("written");
         for path in [fifo.as_path(), dir.path(), Path::new("/dev/zero")] {
-            let refused = open_regular(path).expect_err("no file").to_string();
-            assert_eq!(refused, format!("{} is no regular file", path.display()));
+            let message = open_regular(path).expect_err("no file").to_string();
+            assert_eq!(message, format!("{} is no regular file", path.display()));
         }
         assert_eq!(
-            io::read_to_string(open_regular(&own).expect("a file")).expect("read"),
+            io::read_to_string(open_regular(&regular).expect("a file")).expect("read"),
             "one"
         );
     }
@@ -115,23 +108,23 @@ mod tests {
         use std::os::unix::fs::symlink;
         use std::os::unix::net::UnixListener;
         let dir = tempfile::tempdir().expect("a folder");
-        let [socket, null, own, link] =
-            ["socket", "null", "own", "link"].map(|name| dir.path().join(name));
+        let [socket, null, regular, link] =
+            ["socket", "null", "regular", "link"].map(|name| dir.path().join(name));
         let _bound = UnixListener::bind(&socket).expect("bound");
         symlink("/dev/null", &null).expect("linked");
         for path in [&socket, &null] {
-            let before = std::fs::symlink_metadata(path).expect("there").file_type();
-            let refused = write_atomic(path, b"one", 0o600)
+            let before = fs::symlink_metadata(path).expect("there").file_type();
+            let message = write_atomic(path, b"one", 0o600)
                 .expect_err("no file")
                 .to_string();
-            assert_eq!(refused, format!("{} is no regular file", path.display()));
+            assert_eq!(message, format!("{} is no regular file", path.display()));
             assert_eq!(
-                std::fs::symlink_metadata(path).expect("there").file_type(),
+                fs::symlink_metadata(path).expect("there").file_type(),
                 before
             );
         }
-        std::fs::write(&own, "one").expect("written");
-        symlink(&own, &link).expect("linked");
+        fs::write(&regular, "one").expect("written");
+        symlink(&regular, &link).expect("linked");
         write_atomic(&link, b"two", 0o600).expect("a link to a regular file is accepted");
     }
 }

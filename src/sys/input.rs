@@ -27,33 +27,33 @@ enum Format {
     },
     Gzip,
     Unsupported {
-        what: &'static str,
+        description: &'static str,
         advice: &'static str,
     },
 }
 
 impl Format {
-    fn of(start: &[u8]) -> Self {
+    fn detect(start: &[u8]) -> Self {
         match start {
             [0x1f, 0x8b, ..] => Self::Gzip,
             [0x28, 0xb5, 0x2f, 0xfd, ..] => Self::Unsupported {
-                what: "compressed with zstd",
+                description: "compressed with zstd",
                 advice: "unpack it with `zstd -d`",
             },
             [0xfd, b'7', b'z', b'X', b'Z', ..] => Self::Unsupported {
-                what: "compressed with xz",
+                description: "compressed with xz",
                 advice: "unpack it with `xz -d`",
             },
             [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A'] => Self::Unsupported {
-                what: "compressed with bzip2",
+                description: "compressed with bzip2",
                 advice: "unpack it with `bzip2 -d`",
             },
             [b'P', b'K', 3, 4, ..] => Self::Unsupported {
-                what: "a zip archive",
+                description: "a zip archive",
                 advice: "unpack it with `unzip`",
             },
             [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Self::Unsupported {
-                what: "in UTF-32",
+                description: "in UTF-32",
                 advice: "save it as UTF-8",
             },
             [0xef, 0xbb, 0xbf, ..] => Self::Utf8 { mark_length: 3 },
@@ -86,13 +86,12 @@ pub fn is_pipe(path: &Path) -> bool {
 /// Opens a text for reading. `-` is standard input.
 pub fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
     if path == Path::new("-") {
-        return decode(io::stdin());
-    }
-    decode(if is_pipe(path) {
-        File::open(path)?
+        decode(io::stdin())
+    } else if is_pipe(path) {
+        decode(File::open(path)?)
     } else {
-        open_regular(path)?
-    })
+        decode(open_regular(path)?)
+    }
 }
 
 /// Reads a whole text of at most `max_bytes`, counted after it is unpacked.
@@ -112,20 +111,20 @@ pub fn read_to_string(path: &Path, max_bytes: u64) -> io::Result<String> {
     String::from_utf8(bytes).map_err(|error| {
         let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = valid.split(|byte| *byte == b'\n').count();
-        invalid(format!("line {line} is not UTF-8; save the file as UTF-8"))
+        invalid_data(format!("line {line} is not UTF-8; save the file as UTF-8"))
     })
 }
 
 /// Whether lines in UTF-8 can be appended to a file that begins with these bytes.
 pub fn is_plain_utf8(start: impl Read) -> io::Result<bool> {
-    let (format, _) = with_format(start)?;
+    let (format, _) = peek_format(start)?;
     Ok(matches!(format, Format::Utf8 { .. }))
 }
 
 fn decode(reader: impl Read + 'static) -> io::Result<Box<dyn BufRead>> {
-    match with_format(reader)? {
+    match peek_format(reader)? {
         (Format::Gzip, compressed) => {
-            let (format, text) = with_format(Gunzipped(MultiGzDecoder::new(compressed)))?;
+            let (format, text) = peek_format(GzipReader(MultiGzDecoder::new(compressed)))?;
             as_utf8(format, text)
         }
         (format, text) => as_utf8(format, text),
@@ -133,16 +132,16 @@ fn decode(reader: impl Read + 'static) -> io::Result<Box<dyn BufRead>> {
 }
 
 /// The format, and a reader that begins at the first byte again.
-fn with_format<R: Read>(mut reader: R) -> io::Result<(Format, impl BufRead + use<R>)> {
+fn peek_format<R: Read>(mut reader: R) -> io::Result<(Format, impl BufRead + use<R>)> {
     let mut start = Vec::new();
     reader
         .by_ref()
         .take(SIGNATURE_LENGTH)
         .read_to_end(&mut start)?;
-    Ok((
-        Format::of(&start),
-        Cursor::new(start).chain(BufReader::new(reader)),
-    ))
+
+    let format = Format::detect(&start);
+    let rewound = Cursor::new(start).chain(BufReader::new(reader));
+    Ok((format, rewound))
 }
 
 fn as_utf8(format: Format, mut text: impl BufRead + 'static) -> io::Result<Box<dyn BufRead>> {
@@ -162,25 +161,28 @@ fn as_utf8(format: Format, mut text: impl BufRead + 'static) -> io::Result<Box<d
                 decoded: Cursor::default(),
             })))
         }
-        Format::Gzip => Err(invalid(
+        Format::Gzip => Err(invalid_data(
             "it is compressed twice; unpack it with `gzip -d`".to_owned(),
         )),
-        Format::Unsupported { what, advice } => Err(invalid(format!("it is {what}; {advice}"))),
+        Format::Unsupported {
+            description,
+            advice,
+        } => Err(invalid_data(format!("it is {description}; {advice}"))),
     }
 }
 
-fn invalid(message: String) -> io::Error {
+fn invalid_data(message: String) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, message)
 }
 
 /// Says in its errors that they are about the compression.
-struct Gunzipped<R>(MultiGzDecoder<R>);
+struct GzipReader<R>(MultiGzDecoder<R>);
 
-impl<R: BufRead> Read for Gunzipped<R> {
+impl<R: BufRead> Read for GzipReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.read(buffer).map_err(|error| match error.kind() {
             ErrorKind::UnexpectedEof | ErrorKind::InvalidInput => {
-                invalid(format!("its gzip data is cut off or damaged ({error}); `zcat` prints the part that can be read"))
+                invalid_data(format!("its gzip data is cut off or damaged ({error}); `zcat` prints the part that can be read"))
             }
             _ => error,
         })
@@ -269,13 +271,13 @@ mod tests {
     }
 
     fn encodings(text: &str) -> Vec<Vec<u8>> {
-        let mut all = Vec::new();
+        let mut encoded = Vec::new();
         for text in [text.to_owned(), format!("\u{feff}{text}")] {
-            all.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
-            all.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
-            all.push(text.into_bytes());
+            encoded.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
+            encoded.push(text.encode_utf16().flat_map(u16::to_be_bytes).collect());
+            encoded.push(text.into_bytes());
         }
-        all
+        encoded
     }
 
     proptest! {

@@ -11,8 +11,6 @@ use thiserror::Error;
 
 use super::proc;
 
-/// The start time in `/proc/PID/stat`, as [`proc::stat`] counts the fields.
-const START_TIME_FIELD: usize = 19;
 /// Stands for a start time that could not be read.
 const UNKNOWN_START: u64 = 0;
 
@@ -64,10 +62,10 @@ pub enum Uncertainty {
 impl Owner {
     /// This process.
     pub fn current() -> Self {
-        let start = read_stat("self").and_then(|stat| proc::stat(&stat, START_TIME_FIELD));
+        let stat = read_stat("self").and_then(|text| proc::parse_running_stat(&text));
         Self {
             pid: std::process::id(),
-            start: start.unwrap_or(UNKNOWN_START),
+            start: stat.map_or(UNKNOWN_START, |stat| stat.starttime),
             boot: boot_id(),
             namespace: pid_namespace(),
         }
@@ -76,7 +74,7 @@ impl Owner {
     /// Whether this process still runs.
     pub fn liveness(&self) -> Liveness {
         match self.check_visible_from(&Self::current()) {
-            Ok(()) => self.look_up(),
+            Ok(()) => self.look_up_process(),
             Err(uncertainty) => Liveness::Unknown(uncertainty),
         }
     }
@@ -96,7 +94,7 @@ impl Owner {
         }
     }
 
-    fn look_up(&self) -> Liveness {
+    fn look_up_process(&self) -> Liveness {
         let Ok(pid @ 1..) = i32::try_from(self.pid) else {
             return Liveness::Unknown(Uncertainty::Unidentified);
         };
@@ -109,9 +107,9 @@ impl Owner {
         let Some(stat) = read_stat(&pid.to_string()) else {
             return Liveness::Unknown(Uncertainty::Hidden);
         };
-        match proc::stat::<u64>(&stat, START_TIME_FIELD) {
+        match proc::parse_running_stat(&stat) {
             Some(_) if self.start == UNKNOWN_START => Liveness::Unknown(Uncertainty::Unidentified),
-            Some(start) if start == self.start => Liveness::Running,
+            Some(stat) if stat.starttime == self.start => Liveness::Running,
             // a later process with the same id, or a zombie
             _ => Liveness::Ended,
         }
@@ -172,7 +170,8 @@ fn fingerprint(machine_id: &str, host_name: &str) -> Option<String> {
 
 /// When this machine was started, by its wall clock.
 pub fn boot_time() -> Option<jiff::Timestamp> {
-    let seconds = proc::number(&fs::read_to_string("/proc/stat").ok()?, "btime")?;
+    let stat = fs::read_to_string("/proc/stat").ok()?;
+    let seconds = proc::find_number(&stat, "btime")?;
     jiff::Timestamp::from_second(i64::try_from(seconds).ok()?).ok()
 }
 
@@ -195,9 +194,9 @@ fn pid_namespace() -> String {
 
 /// `/proc/PROCESS/stat`; `None` also if its id or start time would mean something else to other processes.
 fn read_stat(process: &str) -> Option<String> {
-    let is_own_proc =
-        fs::read_link("/proc/self").ok()?.to_str() == Some(&std::process::id().to_string());
-    if !is_own_proc || is_boot_time_shifted() {
+    let pid_in_proc = fs::read_link("/proc/self").ok()?;
+    let is_same_namespace = pid_in_proc.to_str() == Some(&std::process::id().to_string());
+    if !is_same_namespace || is_boot_time_shifted() {
         return None;
     }
     fs::read_to_string(format!("/proc/{process}/stat")).ok()
@@ -223,30 +222,30 @@ mod tests {
 
     #[test]
     fn a_process_has_ended_only_if_that_is_certain() {
-        let me = Owner::current();
+        let current = Owner::current();
         let ended = Owner {
             pid: UNUSED_PID,
-            ..me.clone()
+            ..current.clone()
         };
 
         for (owner, liveness) in [
-            (me.clone(), Liveness::Running),
+            (current.clone(), Liveness::Running),
             (ended.clone(), Liveness::Ended),
             (
                 Owner {
-                    start: me.start + 1,
-                    ..me.clone()
+                    start: current.start + 1,
+                    ..current.clone()
                 },
                 Liveness::Ended,
             ),
             (
                 Owner {
                     start: UNKNOWN_START,
-                    ..me.clone()
+                    ..current.clone()
                 },
                 Liveness::Unknown(Unidentified),
             ),
-            (Owner { pid: 0, ..me }, Liveness::Unknown(Unidentified)),
+            (Owner { pid: 0, ..current }, Liveness::Unknown(Unidentified)),
             (
                 Owner {
                     boot: "00000000".into(),

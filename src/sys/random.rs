@@ -1,47 +1,39 @@
-//! Random words from the kernel, for ids and secrets.
+//! Random words from the kernel, for ids and secrets. All functions fail if `/dev/urandom` cannot be read.
 
 use std::fs::File;
 use std::io::{self, Read};
 
-/// `n` random bytes.
-///
-/// # Errors
-/// When `/dev/urandom` cannot be read.
-pub fn bytes(n: usize) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; n];
-    File::open("/dev/urandom")?.read_exact(&mut bytes)?;
-    Ok(bytes)
+/// Five bits for each character. Characters that look alike are not used.
+const WORD_ALPHABET: &[u8] = b"abcdefghijkmnpqrstuvwxyz23456789";
+const HEX_ALPHABET: &[u8] = b"0123456789abcdef";
+
+/// A random word of lower-case letters and digits.
+pub fn word(length: usize) -> io::Result<String> {
+    random_text(length, WORD_ALPHABET)
 }
 
-/// A random word of `n` lower-case letters and digits, with five bits each. Characters that look alike are not used.
-///
-/// # Errors
-/// As [`bytes`].
-pub fn word(n: usize) -> io::Result<String> {
-    text(n, b"abcdefghijkmnpqrstuvwxyz23456789")
-}
-
-/// `n` random bytes in hexadecimal.
-///
-/// # Errors
-/// As [`bytes`].
-pub fn hex(n: usize) -> io::Result<String> {
-    text(2 * n, b"0123456789abcdef")
-}
-
-fn text(n: usize, alphabet: &[u8]) -> io::Result<String> {
-    Ok(bytes(n)?
-        .into_iter()
-        .map(|b| char::from(alphabet[usize::from(b) % alphabet.len()]))
-        .collect())
+/// Random bytes in hexadecimal.
+pub fn hex(byte_count: usize) -> io::Result<String> {
+    random_text(2 * byte_count, HEX_ALPHABET)
 }
 
 /// A random seed of 32 bits, short enough to type.
-///
-/// # Errors
-/// As [`bytes`].
 pub fn seed() -> io::Result<u64> {
-    Ok(bytes(4)?
+    let mut bytes = [0; 4];
+    fill_randomly(&mut bytes)?;
+    Ok(u32::from_be_bytes(bytes).into())
+}
+
+fn random_text(length: usize, alphabet: &[u8]) -> io::Result<String> {
+    let mut bytes = vec![0; length];
+    fill_randomly(&mut bytes)?;
+
+    let characters = bytes
         .into_iter()
-        .fold(0, |seed, byte| seed << 8 | u64::from(byte)))
+        .map(|byte| char::from(alphabet[usize::from(byte) % alphabet.len()]));
+    Ok(characters.collect())
+}
+
+fn fill_randomly(bytes: &mut [u8]) -> io::Result<()> {
+    File::open("/dev/urandom")?.read_exact(bytes)
 }

@@ -5,10 +5,13 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use super::secret::{MASK, in_base64, mask, mask_keys_in_line, mask_words, replace_known};
+use super::secret::{
+    MASK, PEM_BEGIN, PEM_DASHES, PEM_END, is_base64_char, mask, mask_keys_in_line, mask_words,
+    replace_known,
+};
 
 /// Keys whose values are secret, as spelled in kubeconfigs, kubeadm's configuration, command lines and Secret objects.
-const KEYS: &[&str] = &[
+const SECRET_KEYS: &[&str] = &[
     "client-key-data",
     "certificate-key",
     "certificateKey",
@@ -25,198 +28,229 @@ const KEYS: &[&str] = &[
     "bearer",
 ];
 /// Shorter values are ordinary words or numbers.
-const SHORTEST: usize = 16;
+const MIN_VALUE_LENGTH: usize = 16;
 /// How much of the end of an unfinished long line is held back: more than a key in base64.
-const HELD: usize = 6 * 1024;
-/// Number of places tried for splitting a long line, spread over another [`HELD`] bytes.
-const TRIES: usize = 24;
+const HELD_BACK_BYTES: usize = 6 * 1024;
+/// Number of places tried for cutting a long line, spread over another [`HELD_BACK_BYTES`].
+const CUT_ATTEMPTS: usize = 24;
 /// The width of a PEM line (RFC 7468).
 const PEM_WIDTH: usize = 64;
 
 /// Replaces known secrets and texts that look like secrets.
 #[derive(Clone, Default)]
-pub struct Redactor(Vec<String>);
+pub struct Redactor {
+    secrets: Vec<String>,
+}
 
 impl Redactor {
     /// Empty secrets are ignored. The base64 form of each is replaced too, as used in Secret objects.
     pub fn new(secrets: impl IntoIterator<Item = String>) -> Self {
-        let both = |s: String| [STANDARD.encode(&s), s];
-        Self(
-            secrets
-                .into_iter()
-                .filter(|s| !s.is_empty())
-                .flat_map(both)
-                .collect(),
-        )
+        let secrets = secrets
+            .into_iter()
+            .filter(|secret| !secret.is_empty())
+            .flat_map(|secret| [STANDARD.encode(&secret), secret])
+            .collect();
+        Self { secrets }
     }
 
     /// `text`, of one or many lines, without the secrets.
     pub fn apply(&self, text: &str) -> String {
-        let mut lines = self.lines();
-        let mut kept: Vec<String> = Vec::new();
+        let mut redactor = self.lines();
+        let mut redacted: Vec<String> = Vec::new();
+
         for line in text.split_inclusive('\n') {
             // The text begins in the middle of a key: the lines above its end belong to the key.
-            if lines.block == Block::None
-                && has_key("-----END ", line)
-                && !has_key("-----BEGIN ", line)
+            if redactor.block == PemBlock::Outside
+                && ends_private_key(line)
+                && !begins_private_key(line)
             {
-                for before in kept
-                    .iter_mut()
-                    .rev()
-                    .take_while(|line| is_base64(line.trim()) || line.trim() == MASK)
-                {
-                    *before = ending(MASK, before);
-                }
+                mask_trailing_base64_lines(&mut redacted);
             }
-            kept.push(mask(&lines.apply(line)).into_owned());
+            redacted.push(mask(&redactor.apply(line)).into_owned());
         }
-        kept.concat()
+        redacted.concat()
     }
 
     /// Returns a redactor for text that arrives line by line.
-    pub fn lines(&self) -> Lines<'_> {
-        Lines {
-            secrets: &self.0,
-            block: Block::None,
-            held: String::new(),
-            hidden: false,
+    pub fn lines(&self) -> LineRedactor<'_> {
+        LineRedactor {
+            secrets: &self.secrets,
+            block: PemBlock::Outside,
+            held_back: String::new(),
+            is_inside_secret: false,
             masks_variables: true,
         }
     }
 
     /// The same for output that expectations search. It keeps the values of secret variables, which are masked when it is published.
-    pub fn lines_to_judge(&self) -> Lines<'_> {
-        Lines {
+    pub fn lines_to_judge(&self) -> LineRedactor<'_> {
+        LineRedactor {
             masks_variables: false,
             ..self.lines()
         }
     }
 }
 
-/// The lines of one stream. Needs state, since a key spans several lines.
+/// Redacts the lines of one stream. Needs state, since a key spans several lines.
 #[derive(Clone)]
-pub struct Lines<'a> {
+pub struct LineRedactor<'a> {
     secrets: &'a [String],
-    block: Block,
-    /// The held back end of a long line, which may turn out to be part of a secret.
-    held: String,
+    /// Where the last line ended.
+    block: PemBlock,
+    /// The end of a long line, which may turn out to be part of a secret.
+    held_back: String,
     /// Whether the next piece continues a secret that was replaced.
-    hidden: bool,
+    is_inside_secret: bool,
     /// Whether the values of secret variables are replaced too.
     masks_variables: bool,
 }
 
-/// The kind of PEM block that the last line belongs to.
+impl LineRedactor<'_> {
+    /// Redacts the next piece of a long line. If the line continues, its end is held back until the next piece is known.
+    // RENAME: apply_to_piece
+    pub fn piece(&mut self, piece: &str, continues: bool) -> String {
+        let mut text = std::mem::take(&mut self.held_back) + piece;
+
+        if self.is_inside_secret {
+            let secret_end = text.find(ends_value);
+            if continues && secret_end.is_none() {
+                return String::new();
+            }
+            self.is_inside_secret = false;
+            text.drain(..secret_end.unwrap_or(text.len()));
+        }
+
+        if continues {
+            self.apply_to_unfinished_line(&text)
+        } else {
+            self.apply(&text)
+        }
+    }
+
+    /// Redacts the next line; keeps its line ending.
+    pub fn apply(&mut self, line: &str) -> String {
+        let is_key_material = self.block.is_key_material(line);
+        self.block = self.block.after(line);
+        if is_key_material {
+            return mask_line(line);
+        }
+
+        let mut line = if self.masks_variables {
+            replace_known(line).into_owned()
+        } else {
+            line.to_owned()
+        };
+        for secret in self.secrets {
+            line = line.replace(secret, MASK);
+        }
+        line = mask_keys_in_line(&line);
+        line = mask_words(&line);
+        for key in SECRET_KEYS {
+            mask_values_of_key(&mut line, key);
+        }
+        line
+    }
+
+    fn apply_to_unfinished_line(&mut self, text: &str) -> String {
+        let Some(cut) = self.find_safe_cut(text) else {
+            // This is longer than any secret should be, so hide everything up to the end of the word.
+            self.block = self.block.after(text);
+            self.is_inside_secret = !text.ends_with(ends_value);
+            return MASK.to_owned();
+        };
+
+        let (front, back) = text.split_at(cut);
+        back.clone_into(&mut self.held_back);
+        self.apply(front)
+    }
+
+    /// A cut is safe if both sides, redacted separately, give the same text as without the cut.
+    fn find_safe_cut(&self, text: &str) -> Option<usize> {
+        let expected = self.clone().apply(text);
+
+        for attempt in 0..CUT_ATTEMPTS {
+            let back_length = HELD_BACK_BYTES + attempt * HELD_BACK_BYTES / CUT_ATTEMPTS;
+            let cut = text.floor_char_boundary(text.len().saturating_sub(back_length));
+            let (front, back) = text.split_at(cut);
+
+            let mut trial = self.clone();
+            if trial.apply(front) + &trial.apply(back) == expected {
+                return Some(cut);
+            }
+        }
+        None
+    }
+}
+
+/// The kind of PEM block that a position in a text is in.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Block {
-    None,
-    Key,
+enum PemBlock {
+    Outside,
+    PrivateKey,
     Other,
 }
 
-impl Lines<'_> {
-    /// The next piece of a long line; `more` if the line continues. The end is held back until the next piece is known.
-    pub fn piece(&mut self, text: &str, more: bool) -> String {
-        let mut whole = std::mem::take(&mut self.held) + text;
-        if self.hidden {
-            let end = whole.find(ends_value);
-            self.hidden = more && end.is_none();
-            if self.hidden {
-                return String::new();
-            }
-            whole.drain(..end.unwrap_or(whole.len()));
+impl PemBlock {
+    /// The block at the end of a line that begins in this one.
+    fn after(self, line: &str) -> Self {
+        let last_end = line.rfind(PEM_END);
+        if let Some(begin) = line.rfind(PEM_BEGIN)
+            && last_end.is_none_or(|end| end < begin)
+        {
+            return if begins_private_key(&line[begin..]) {
+                Self::PrivateKey
+            } else {
+                Self::Other
+            };
         }
-        if !more {
-            return self.apply(&whole);
+        if last_end.is_some() {
+            return Self::Outside;
         }
-        let clean = self.clone().apply(&whole);
-        let mut cuts = (1..=TRIES).map(|n| {
-            whole.floor_char_boundary(whole.len().saturating_sub(HELD + (n - 1) * HELD / TRIES))
-        });
-        // A cut is safe if both sides, processed separately, give the same text as the whole.
-        let harmless = cuts.find_map(|cut| {
-            let (front, back) = whole.split_at(cut);
-            let mut after = self.clone();
-            let front = after.apply(front);
-            (front.clone() + &after.clone().apply(back) == clean).then_some((front, back, after))
-        });
-        let Some((front, back, after)) = harmless else {
-            // No safe cut: this is longer than any secret should be, so hide everything up to the end of the word.
-            self.block = self.block.after(&whole);
-            self.hidden = !whole.ends_with(ends_value);
-            return MASK.to_owned();
-        };
-        self.block = after.block;
-        self.held = back.to_owned();
-        front
+
+        // Only the last line of a key is shorter. If its end is missing, the following output is still shown.
+        if self == Self::PrivateKey
+            && !is_pem_header(line.trim())
+            && !is_full_pem_line(last_word(line))
+        {
+            return Self::Outside;
+        }
+        self
     }
 
-    /// The next line without secrets; keeps its line ending.
-    pub fn apply(&mut self, line: &str) -> String {
-        let block = self.block;
-        self.block = block.after(line);
-        let bare = line.trim();
-        match block {
+    /// Whether a line that begins in this block has to be masked entirely.
+    fn is_key_material(self, line: &str) -> bool {
+        let trimmed = line.trim();
+        match self {
             // A log puts a prefix before each line, so only the last word is checked.
-            Block::Key
-                if has_key("-----END ", line)
-                    || is_base64(last_word(bare))
-                    || is_pem_header(bare) =>
-            {
-                return ending(MASK, line);
+            Self::PrivateKey => {
+                ends_private_key(line) || is_base64(last_word(trimmed)) || is_pem_header(trimmed)
             }
             // A full line of a PEM block whose beginning is missing, or a certificate key alone on its line.
-            Block::None if bare.len() == PEM_WIDTH && is_base64(bare) => return ending(MASK, line),
-            _ => {}
-        }
-        let line = if self.masks_variables {
-            replace_known(line)
-        } else {
-            line.into()
-        };
-        let known = self
-            .secrets
-            .iter()
-            .fold(line.into_owned(), |text, secret| text.replace(secret, MASK));
-        values(&mask_words(&mask_keys_in_line(&known)))
-    }
-}
-
-impl Block {
-    fn after(self, line: &str) -> Self {
-        let ends = line.rfind("-----END ");
-        match line
-            .rfind("-----BEGIN ")
-            .filter(|begin| ends.is_none_or(|end| end < *begin))
-        {
-            Some(begin) if has_key("-----BEGIN ", &line[begin..]) => Self::Key,
-            Some(_) => Self::Other,
-            None if ends.is_some() => Self::None,
-            // Only the last line of a key is shorter. If its end is missing, the following output is still shown.
-            None if self == Self::Key
-                && !is_pem_header(line.trim())
-                && !is_whole_line(last_word(line)) =>
-            {
-                Self::None
-            }
-            None => self,
+            Self::Outside => trimmed.len() == PEM_WIDTH && is_base64(trimmed),
+            Self::Other => false,
         }
     }
 }
 
-/// Whether this is a full line of a PEM block, which all but the last are.
-fn is_whole_line(text: &str) -> bool {
+/// All lines of a PEM block but the last are full.
+fn is_full_pem_line(text: &str) -> bool {
     text.len() >= PEM_WIDTH && is_base64(text)
 }
 
-/// Is there a line that begins or ends a private key?
-fn has_key(edge: &str, text: &str) -> bool {
-    text.find(edge).is_some_and(|at| {
-        text[at..]
-            .split("-----")
-            .nth(1)
-            .is_some_and(|name| name.ends_with("PRIVATE KEY"))
-    })
+fn begins_private_key(text: &str) -> bool {
+    has_private_key_boundary(text, PEM_BEGIN)
+}
+
+fn ends_private_key(text: &str) -> bool {
+    has_private_key_boundary(text, PEM_END)
+}
+
+fn has_private_key_boundary(text: &str, boundary: &str) -> bool {
+    let Some(start) = text.find(boundary) else {
+        return false;
+    };
+    let label = text[start..].split(PEM_DASHES).nth(1);
+    label.is_some_and(|label| label.ends_with("PRIVATE KEY"))
 }
 
 /// A header line of an old encrypted key, or the empty line after it.
@@ -229,38 +263,51 @@ fn last_word(line: &str) -> &str {
 }
 
 fn is_base64(text: &str) -> bool {
-    !text.is_empty() && text.chars().all(in_base64)
+    !text.is_empty() && text.chars().all(is_base64_char)
 }
 
-/// `text` with the line ending of `line`.
-fn ending(text: &str, line: &str) -> String {
-    let end = &line[line.trim_end_matches(['\n', '\r']).len()..];
-    format!("{text}{end}")
+/// The mask, with the line ending of `line`.
+fn mask_line(line: &str) -> String {
+    let content_length = line.trim_end_matches(['\n', '\r']).len();
+    format!("{MASK}{}", &line[content_length..])
 }
 
-/// Replaces the values of [`KEYS`].
-fn values(line: &str) -> String {
-    let mut out = line.to_owned();
-    for key in KEYS {
-        let mut from = 0;
-        while let Some(at) = out[from..].find(key).map(|at| from + at) {
-            let behind = at + key.len();
-            let alone = out[..at]
-                .chars()
-                .next_back()
-                .is_none_or(|c| !c.is_alphanumeric());
-            let gap = out[behind..]
-                .find(|c: char| !matches!(c, ' ' | '\t' | '"' | '\'' | ':' | '=' | '\\' | '['))
-                .unwrap_or(0);
-            let value = behind + gap;
-            let length = out[value..].find(ends_value).unwrap_or(out.len() - value);
-            from = behind;
-            if alone && gap > 0 && length >= SHORTEST {
-                out.replace_range(value..value + length, MASK);
-            }
+fn mask_trailing_base64_lines(lines: &mut [String]) {
+    for line in lines.iter_mut().rev() {
+        if !is_base64(line.trim()) && line.trim() != MASK {
+            break;
+        }
+        *line = mask_line(line);
+    }
+}
+
+fn mask_values_of_key(line: &mut String, key: &str) {
+    let mut position = 0;
+    while let Some(offset) = line[position..].find(key) {
+        let key_start = position + offset;
+        let key_end = key_start + key.len();
+        position = key_end;
+
+        let is_end_of_longer_word = line[..key_start].ends_with(char::is_alphanumeric);
+        let separator_length = line[key_end..]
+            .find(|c| !separates_key_and_value(c))
+            .unwrap_or(0);
+        if is_end_of_longer_word || separator_length == 0 {
+            continue;
+        }
+
+        let value_start = key_end + separator_length;
+        let value_length = line[value_start..]
+            .find(ends_value)
+            .unwrap_or(line.len() - value_start);
+        if value_length >= MIN_VALUE_LENGTH {
+            line.replace_range(value_start..value_start + value_length, MASK);
         }
     }
-    out
+}
+
+fn separates_key_and_value(c: char) -> bool {
+    matches!(c, ' ' | '\t' | '"' | '\'' | ':' | '=' | '\\' | '[')
 }
 
 fn ends_value(c: char) -> bool {
@@ -282,25 +329,25 @@ mod tests {
         )
     }
 
-    fn shapes(text: &str) -> String {
+    fn redact_by_shape(text: &str) -> String {
         Redactor::default().apply(text)
     }
 
     #[test]
     fn replaces_every_occurrence() {
-        let redact = Redactor::new(["short one".into(), String::new()]);
+        let redactor = Redactor::new(["short one".into(), String::new()]);
         assert_eq!(
-            redact.apply("--token short one again short one"),
+            redactor.apply("--token short one again short one"),
             "--token [redacted] again [redacted]"
         );
         assert_eq!(
-            redact.apply(&format!("data: {}", STANDARD.encode("short one"))),
+            redactor.apply(&format!("data: {}", STANDARD.encode("short one"))),
             "data: [redacted]"
         );
     }
 
     #[test]
-    fn what_looks_like_a_secret_is_one() {
+    fn secrets_are_recognised_by_shape_and_key() {
         let hex = "0123456789abcdef".repeat(4);
         let key = STANDARD.encode(pem("EC PRIVATE KEY"));
         let jwt = format!(
@@ -309,7 +356,7 @@ mod tests {
             "b".repeat(20),
             "c".repeat(20)
         );
-        for (text, want) in [
+        for (text, expected) in [
             (
                 format!("kubeadm join --token {TOKEN} 10.0.0.1:6443"),
                 "kubeadm join --token [redacted] 10.0.0.1:6443",
@@ -352,12 +399,12 @@ mod tests {
                 "a -----BEGIN PRIVATE KEY-----[redacted]-----END PRIVATE KEY-----\\n b",
             ),
         ] {
-            assert_eq!(shapes(&text), want);
+            assert_eq!(redact_by_shape(&text), expected);
         }
     }
 
     #[test]
-    fn what_is_none_stays() {
+    fn ordinary_text_stays() {
         let certificate = pem("CERTIFICATE");
         let in_base64 = format!(
             "certificate-authority-data: {}",
@@ -372,37 +419,38 @@ mod tests {
             "joinder-control-plane-1.1857f0a1b2c3d4e5 at 10.213.0.11:6443, v1.36.3",
             "ümläut \u{1b}[0m \n\n",
         ] {
-            assert_eq!(shapes(text), text);
+            assert_eq!(redact_by_shape(text), text);
         }
     }
 
     #[test]
     fn a_key_is_found_wherever_the_text_is_cut() {
         let key = pem("RSA PRIVATE KEY");
-        let body: Vec<&str> = key.lines().filter(|l| !l.contains("-----")).collect();
-        let whole = format!("before\n{key}after\n");
-        assert_eq!(shapes(&whole).lines().next(), Some("before"));
-        assert_eq!(shapes(&whole).lines().next_back(), Some("after"));
-        for cut in 0..whole.len() {
-            for piece in [&whole[..cut], &whole[cut..]] {
-                let shown = shapes(piece);
+        let body: Vec<&str> = key.lines().filter(|line| !line.contains("-----")).collect();
+        let text = format!("before\n{key}after\n");
+        assert_eq!(redact_by_shape(&text).lines().next(), Some("before"));
+        assert_eq!(redact_by_shape(&text).lines().next_back(), Some("after"));
+
+        for cut in 0..text.len() {
+            for piece in [&text[..cut], &text[cut..]] {
+                let redacted = redact_by_shape(piece);
                 assert!(
-                    !body.iter().any(|line| shown.contains(line)),
-                    "cut at {cut}: {shown}"
+                    !body.iter().any(|line| redacted.contains(line)),
+                    "cut at {cut}: {redacted}"
                 );
             }
         }
-        // with a prefix, as in a journal
-        let logged: String = whole
+
+        let journal: Vec<String> = text
             .lines()
-            .map(|l| format!("Dec 01 node x[1]: {l}\n"))
-            .collect::<Vec<_>>()
-            .concat();
-        let shown = shapes(&logged);
+            .map(|line| format!("Dec 01 node x[1]: {line}\n"))
+            .collect();
+        let redacted = redact_by_shape(&journal.concat());
         assert!(
-            !body.iter().any(|line| shown.contains(line)) && shown.ends_with("after\n"),
-            "{shown}"
+            !body.iter().any(|line| redacted.contains(line)),
+            "{redacted}"
         );
+        assert!(redacted.ends_with("after\n"), "{redacted}");
     }
 
     #[test]
@@ -411,7 +459,7 @@ mod tests {
             "-----BEGIN RSA PRIVATE KEY-----\n{}",
             "MIIEow".repeat(400)
         ));
-        let redact = Redactor::new(["a secret of words".to_owned()]);
+        let redactor = Redactor::new(["a secret of words".to_owned()]);
         for secret in [
             "a secret of words",
             "abcdef.0123456789abcdef",
@@ -419,56 +467,54 @@ mod tests {
             &key,
         ] {
             for cut in (1..secret.len()).step_by(secret.len() / 16) {
-                let (before, behind) = secret.split_at(cut);
+                let (before, after) = secret.split_at(cut);
                 let first = format!("{}ä, {before}", "x y ".repeat(4 * 1024));
-                let second = format!("{behind}, ö{}", " x y".repeat(4 * 1024));
-                let mut lines = redact.lines();
-                let told = [
+                let second = format!("{after}, ö{}", " x y".repeat(4 * 1024));
+                let mut lines = redactor.lines();
+                let pieces = [
                     lines.piece(&first, true),
                     lines.piece(&second, true),
                     lines.piece("end", false),
                 ];
                 assert_eq!(
-                    told.concat(),
-                    redact.apply(&(first + &second + "end")),
+                    pieces.concat(),
+                    redactor.apply(&(first + &second + "end")),
                     "{cut} of {secret}"
                 );
-                assert!(
-                    told.concat().contains(MASK)
-                        && told.concat().ends_with("x yend")
-                        && told[0].len() > 8 * 1024
-                );
+                assert!(pieces.concat().contains(MASK));
+                assert!(pieces.concat().ends_with("x yend"));
+                assert!(pieces[0].len() > 8 * 1024);
             }
         }
     }
 
     #[test]
-    fn of_a_secret_that_is_longer_than_what_is_kept_back_nothing_is_shown() {
-        let redact = Redactor::default();
-        let mut lines = redact.lines();
+    fn a_secret_longer_than_the_held_back_bytes_is_hidden() {
+        let redactor = Redactor::default();
+        let mut lines = redactor.lines();
         let body = "Zm9v".repeat(4 * 1024);
-        let told = [
+        let pieces = [
             format!("token: {body}"),
             body.clone(),
             format!("{body} end"),
         ]
         .map(|text| lines.piece(&text, true));
-        assert!(!told.concat().contains("Zm9v"), "{told:?}");
+        assert!(!pieces.concat().contains("Zm9v"), "{pieces:?}");
         assert_eq!(lines.piece("", false), " end");
     }
 
     #[test]
-    fn a_key_that_never_ends_does_not_take_the_stream() {
-        let redact = Redactor::default();
-        let mut lines = redact.lines();
+    fn a_key_without_an_end_does_not_hide_later_output() {
+        let redactor = Redactor::default();
+        let mut lines = redactor.lines();
         let body = STANDARD.encode([7; 48]);
-        for (line, want) in [
+        for (line, expected) in [
             ("-----BEGIN PRIVATE KEY-----", "-----BEGIN PRIVATE KEY-----"),
             (body.as_str(), MASK),
             ("all is well, still", MASK),
             ("all is well, still", "all is well, still"),
         ] {
-            assert_eq!(lines.apply(line), want);
+            assert_eq!(lines.apply(line), expected);
         }
     }
 

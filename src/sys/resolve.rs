@@ -24,7 +24,7 @@ pub struct ResolveError {
 
 /// The addresses of a host, IPv4 first.
 pub async fn resolve(host: &str) -> Result<Vec<IpAddr>, ResolveError> {
-    Sources::of_system().resolve(host).await
+    Sources::from_system().resolve(host).await
 }
 
 /// Where names are looked up.
@@ -35,7 +35,7 @@ struct Sources {
 }
 
 impl Sources {
-    fn of_system() -> Self {
+    fn from_system() -> Self {
         // without a name server in resolv.conf, glibc asks this machine too
         let (servers, options) = system_conf::read_system_conf().unwrap_or_else(|_| {
             let local = NameServerConfig::udp_and_tcp(Ipv4Addr::LOCALHOST.into());
@@ -63,7 +63,7 @@ impl Sources {
             return Ok(listed);
         }
 
-        self.ask_servers(host).await.map_err(|error| {
+        self.query_name_servers(host).await.map_err(|error| {
             let reason = if error.is_no_records_found() {
                 "no such host".to_owned()
             } else {
@@ -82,23 +82,17 @@ impl Sources {
         };
 
         let mut addresses = Vec::new();
-        for kind in [RecordType::A, RecordType::AAAA] {
-            if let Some(lookup) = self
-                .hosts
-                .lookup_static_host(&Query::query(name.clone(), kind))
-            {
-                addresses.extend(
-                    lookup
-                        .answers()
-                        .iter()
-                        .filter_map(|record| record.data.ip_addr()),
-                );
+        for record_type in [RecordType::A, RecordType::AAAA] {
+            let query = Query::query(name.clone(), record_type);
+            if let Some(lookup) = self.hosts.lookup_static_host(&query) {
+                let records = lookup.answers().iter();
+                addresses.extend(records.filter_map(|record| record.data.ip_addr()));
             }
         }
         addresses
     }
 
-    async fn ask_servers(mut self, host: &str) -> Result<Vec<IpAddr>, NetError> {
+    async fn query_name_servers(mut self, host: &str) -> Result<Vec<IpAddr>, NetError> {
         self.options.use_hosts_file = ResolveHosts::Never;
         self.options.ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
         let builder =
@@ -125,7 +119,7 @@ mod tests {
     const HEADER_LENGTH: usize = 12;
 
     /// Answers that each name in `corp.test` has the address 192.0.2.53, and that there are no others.
-    fn answer(query: &[u8]) -> Vec<u8> {
+    fn answer_query(query: &[u8]) -> Vec<u8> {
         let name_end = HEADER_LENGTH
             + query[HEADER_LENGTH..]
                 .iter()
@@ -153,7 +147,7 @@ mod tests {
         reply
     }
 
-    async fn resolved(host: &str) -> String {
+    async fn resolve_with_test_server(host: &str) -> String {
         let socket = UdpSocket::bind("127.0.0.1:0").await.expect("a port");
         let mut server = NameServerConfig::udp(Ipv4Addr::LOCALHOST.into());
         server.connections[0].port = socket.local_addr().expect("an address").port();
@@ -162,7 +156,7 @@ mod tests {
             let mut query = [0; 512];
             while let Ok((length, client)) = socket.recv_from(&mut query).await {
                 socket
-                    .send_to(&answer(&query[..length]), client)
+                    .send_to(&answer_query(&query[..length]), client)
                     .await
                     .expect("sent");
             }
@@ -176,14 +170,12 @@ mod tests {
             vec![server],
         );
 
-        match (Sources {
+        let sources = Sources {
             hosts,
             servers,
             options: ResolverOpts::default(),
-        })
-        .resolve(host)
-        .await
-        {
+        };
+        match sources.resolve(host).await {
             Ok(addresses) => format!("{addresses:?}"),
             Err(error) => error.to_string(),
         }
@@ -205,7 +197,7 @@ mod tests {
                 "failed to lookup address information for none.test.: no such host",
             ),
         ] {
-            assert_eq!(resolved(host).await, expected, "{host}");
+            assert_eq!(resolve_with_test_server(host).await, expected, "{host}");
         }
     }
 }

@@ -1,48 +1,47 @@
 //! Resource usage of this process.
 
-use std::fs::read_to_string;
+use std::fs;
 use std::time::Duration;
 
 use super::clock::human;
 use super::proc;
 
-/// Ticks of `/proc/self/stat`: Linux fixes `USER_HZ` at 100.
-const TICK: Duration = Duration::from_millis(10);
-
 /// Usage since the process started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: ProcessUsage
 pub struct Cost {
-    /// CPU time.
-    pub cpu: Duration,
-    /// Peak resident memory in bytes.
-    pub memory: u64,
+    cpu_time: Duration,
+    /// Resident memory, in bytes.
+    peak_memory: u64,
 }
 
 impl Cost {
-    /// What joinder's own process has used so far; `None` without `/proc`.
+    /// What this process has used so far; `None` without `/proc`.
+    // RENAME: current
     pub fn of_joinder() -> Option<Self> {
-        Self::read(
-            &read_to_string("/proc/self/stat").ok()?,
-            &read_to_string("/proc/self/status").ok()?,
-        )
+        let stat = fs::read_to_string("/proc/self/stat").ok()?;
+        let status = fs::read_to_string("/proc/self/status").ok()?;
+        Self::parse(&stat, &status)
     }
 
-    fn read(stat: &str, status: &str) -> Option<Self> {
-        let ticks = proc::stat::<u32>(stat, 11)? + proc::stat::<u32>(stat, 12)?;
-        let memory = proc::number(status, "VmHWM:")? << 10;
+    fn parse(stat: &str, status: &str) -> Option<Self> {
+        let stat = proc::parse_running_stat(stat)?;
+        let peak_kib = proc::find_number(status, "VmHWM:")?;
         Some(Self {
-            cpu: TICK * ticks,
-            memory,
+            cpu_time: Duration::from_micros(proc::cpu_micros(&stat)),
+            peak_memory: peak_kib << 10,
         })
     }
 
-    /// The usage in words, relative to the elapsed time.
-    pub fn over(self, took: Duration) -> String {
-        let share = 100.0 * self.cpu.as_secs_f64() / took.as_secs_f64().max(f64::MIN_POSITIVE);
+    /// Describes the usage relative to the elapsed time.
+    // RENAME: describe
+    pub fn over(self, elapsed: Duration) -> String {
+        let percent =
+            100.0 * self.cpu_time.as_secs_f64() / elapsed.as_secs_f64().max(f64::MIN_POSITIVE);
         format!(
-            "{} of CPU time, {share:.1} % of a core, and at most {} MiB of memory",
-            human(self.cpu),
-            self.memory >> 20
+            "{} of CPU time, {percent:.1} % of a core, and at most {} MiB of memory",
+            human(self.cpu_time),
+            self.peak_memory >> 20
         )
     }
 }
@@ -50,28 +49,24 @@ impl Cost {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sys::proc::test_support::stat_text;
 
     #[test]
-    fn the_kernels_files_are_read_and_shown() {
-        let stat = "7 (a) b) S 1 7 7 0 -1 4194560 8379 0 5 0 45 25 0 0 20 0 10 0 1595388 1 1";
-        let cost = Cost::read(stat, "Name:\ta\nVmHWM:\t   31744 kB\n").expect("read");
+    fn the_kernels_files_are_read_and_described() {
+        let stat = stat_text(45, 25, 1_595_388);
+        let usage = Cost::parse(&stat, "Name:\ta\nVmHWM:\t   31744 kB\n").expect("valid");
+
+        assert_eq!(usage.cpu_time, Duration::from_millis(700));
+        assert_eq!(usage.peak_memory, 31 << 20);
         assert_eq!(
-            cost,
-            Cost {
-                cpu: Duration::from_millis(700),
-                memory: 31 << 20
-            }
-        );
-        let shown = cost.over(Duration::from_secs(35));
-        assert_eq!(
-            shown,
+            usage.over(Duration::from_secs(35)),
             "700ms of CPU time, 2.0 % of a core, and at most 31 MiB of memory"
         );
-        assert_eq!(Cost::read("", ""), None);
+        assert_eq!(Cost::parse("", ""), None);
     }
 
     #[test]
-    fn this_process_has_used_something() {
-        assert!(Cost::of_joinder().is_some_and(|cost| cost.memory > 1 << 20));
+    fn this_process_has_used_memory() {
+        assert!(Cost::of_joinder().is_some_and(|usage| usage.peak_memory > 1 << 20));
     }
 }

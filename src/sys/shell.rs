@@ -40,20 +40,27 @@ fn quoted_with_escapes(word: &str) -> String {
 }
 
 /// A command as one line for display: of an argument with several lines, only the first is shown.
+// RENAME: abbreviated_command_line
 pub fn short<'a>(argv: impl IntoIterator<Item = &'a String>) -> String {
-    let word = |word: &String| match word.split_once('\n') {
-        Some((first, _)) => quoted(&format!("{first} …")),
-        None => quoted(word),
-    };
-    argv.into_iter().map(word).collect::<Vec<_>>().join(" ")
+    let arguments: Vec<String> = argv
+        .into_iter()
+        .map(|argument| quote_first_line(argument))
+        .collect();
+    arguments.join(" ")
+}
+
+fn quote_first_line(argument: &str) -> String {
+    match argument.split_once('\n') {
+        Some((first_line, _)) => quoted(&format!("{first_line} …")),
+        None => quoted(argument),
+    }
 }
 
 /// A command as a line that can be pasted into a shell.
+// RENAME: command_line
 pub fn line(argv: &[String]) -> String {
-    argv.iter()
-        .map(|word| quoted(word))
-        .collect::<Vec<_>>()
-        .join(" ")
+    let arguments: Vec<String> = argv.iter().map(|argument| quoted(argument)).collect();
+    arguments.join(" ")
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use super::stop::Stop;
 
 /// The signal that stopped the program first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+// RENAME: CaughtSignal
 pub enum Caught {
     /// SIGINT: exit code 130.
     Interrupt,
@@ -15,49 +16,50 @@ pub enum Caught {
     Terminate,
 }
 
-/// Installed signal handlers. From then on, a signal only has an effect through [`Handlers::listen`].
+/// Installed signal handlers. From then on, a signal only has an effect through [`Self::listen`].
+// RENAME: SignalHandlers
 pub struct Handlers {
-    int: Signal,
-    term: Signal,
-    hup: Signal,
+    interrupt: Signal,
+    terminate: Signal,
+    hangup: Signal,
 }
 
 impl Handlers {
-    /// Installs the handlers. Call this before starting anything that needs a clean-up.
-    ///
-    /// # Errors
-    /// If the system refuses.
+    /// Call this before starting anything that needs a clean-up.
     pub fn install() -> std::io::Result<Self> {
         Ok(Self {
-            int: signal(SignalKind::interrupt())?,
-            term: signal(SignalKind::terminate())?,
-            hup: signal(SignalKind::hangup())?,
+            interrupt: signal(SignalKind::interrupt())?,
+            terminate: signal(SignalKind::terminate())?,
+            hangup: signal(SignalKind::hangup())?,
         })
     }
 
-    /// Turns signals into stops while it is polled. The first signal is stored in `caught`.
-    pub async fn listen(self, stop: Stop, caught: watch::Sender<Option<Caught>>) {
-        let Self {
-            mut int,
-            mut term,
-            mut hup,
-        } = self;
+    /// Turns signals into stops while it is polled.
+    pub async fn listen(mut self, stop: Stop, first_signal: watch::Sender<Option<Caught>>) {
         loop {
-            let (which, again) = tokio::select! {
-                _ = int.recv() => (Caught::Interrupt, true),
-                _ = term.recv() => (Caught::Terminate, true),
-                _ = hup.recv() => (Caught::Terminate, false),
+            let (signal, may_escalate) = tokio::select! {
+                _ = self.interrupt.recv() => (Caught::Interrupt, true),
+                _ = self.terminate.recv() => (Caught::Terminate, true),
+                _ = self.hangup.recv() => (Caught::Terminate, false),
             };
-            if caught.borrow().is_none() {
-                caught.send_replace(Some(which));
+            if first_signal.borrow().is_none() {
+                first_signal.send_replace(Some(signal));
             }
+
             if !stop.soft.is_cancelled() {
                 stop.soft.cancel();
-            } else if again && stop.hard.is_cancelled() {
-                stop.last.cancel();
-            } else if again {
-                stop.hard.cancel();
+            } else if may_escalate {
+                escalate(&stop);
             }
         }
+    }
+}
+
+/// Requests the next level after a soft stop.
+fn escalate(stop: &Stop) {
+    if stop.hard.is_cancelled() {
+        stop.last.cancel();
+    } else {
+        stop.hard.cancel();
     }
 }

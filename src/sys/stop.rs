@@ -12,6 +12,7 @@ pub struct Stop {
     /// Ends the clean-up too; what is left is reported. Implies [`Stop::soft`].
     pub hard: CancellationToken,
     /// A further request to stop, for code that uses [`Stop::hard`] to end only the ordinary work.
+    // RENAME: after_hard
     pub last: CancellationToken,
     /// Ends all ordinary work from within a part of it.
     pub abort: Abort,
@@ -57,6 +58,7 @@ impl Stop {
 
     /// A stop for part of the work: it ends with `self`, and can be ended separately.
     #[must_use]
+    // RENAME: child
     pub fn part(&self) -> Self {
         Self {
             soft: self.soft.child_token(),
@@ -70,15 +72,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hard_implies_soft_and_a_part_does_not_stop_the_whole() {
-        let whole = Stop::new();
-        let part = whole.part();
-        part.soft.cancel();
-        assert!(!whole.soft.is_cancelled());
-        whole.soft.cancel();
-        assert!(!whole.hard.is_cancelled());
-        let whole = Stop::new();
-        whole.hard.cancel();
-        assert!(whole.soft.is_cancelled() && whole.part().soft.is_cancelled());
+    fn a_child_does_not_stop_its_parent_and_soft_does_not_imply_hard() {
+        let parent = Stop::new();
+
+        parent.part().soft.cancel();
+        assert!(!parent.soft.is_cancelled());
+
+        parent.soft.cancel();
+        assert!(!parent.hard.is_cancelled());
+    }
+
+    #[test]
+    fn hard_implies_soft() {
+        let parent = Stop::new();
+        parent.hard.cancel();
+        assert!(parent.soft.is_cancelled() && parent.part().soft.is_cancelled());
     }
 }

@@ -1,7 +1,6 @@
-//! Waiting for a condition that has a name and reports what it saw. The caller sets the limit, the interval and the stop.
+//! Waiting for a condition that has a name and reports what it observed. The caller sets the limit, the interval and the stop.
 
 use std::fmt::Display;
-use std::future::Future;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
@@ -12,12 +11,20 @@ use tokio_util::sync::CancellationToken;
 
 use super::clock::human;
 
+/// Practically no limit, for waits that are ended by a stop.
+pub const FOREVER: Duration = Duration::from_hours(365 * 24);
+
+const NO_OBSERVATION: &str = "nothing: the first check did not return";
+
+/// The factor of `--patience`.
+static PATIENCE_FACTOR: AtomicU32 = AtomicU32::new(1);
+
 /// The result of one check of a condition.
 #[derive(Debug)]
 pub enum Attempt<T> {
     /// It holds.
     Done(T),
-    /// It does not hold yet; contains what was seen instead.
+    /// It does not hold yet; contains what was observed instead.
     NotYet(String),
     /// It can never hold; contains the reason.
     Never(String),
@@ -26,161 +33,178 @@ pub enum Attempt<T> {
 /// Why a wait ended before its condition held.
 #[derive(Debug, Error)]
 pub enum WaitError {
-    /// The limit was reached.
-    #[error("{what}: not within {}; first seen: {first}; last seen: {last}", human(*.limit))]
+    #[error(
+        "{what}: not within {}; first seen: {first_observation}; last seen: {last_observation}",
+        human(*.limit)
+    )]
     TimedOut {
-        /// The condition's name.
+        // RENAME: condition
         what: String,
-        /// The limit.
         limit: Duration,
-        /// What the first check saw.
-        first: String,
-        /// What the last check saw.
-        last: String,
+        first_observation: String,
+        last_observation: String,
     },
-    /// It can never hold.
+    /// The condition can never hold.
     #[error("{what}: {why}")]
     Never {
-        /// The condition's name.
+        // RENAME: condition
         what: String,
-        /// The reason.
+        // RENAME: reason
         why: String,
     },
-    /// The stop token fired.
     #[error("{what}: stopped")]
     Stopped {
-        /// The condition's name.
+        // RENAME: condition
         what: String,
     },
 }
 
-/// The factor of `--patience`.
-static PATIENCE: AtomicU32 = AtomicU32::new(1);
-
-/// Multiplies all time limits of this process, because the machine is slow.
-pub fn multiply_limits(factor: Option<u32>) {
-    PATIENCE.store(factor.unwrap_or(1), Ordering::Relaxed);
+impl WaitError {
+    fn stopped(condition: impl Display) -> Self {
+        Self::Stopped {
+            what: condition.to_string(),
+        }
+    }
 }
 
-/// What time limits are multiplied with.
-pub fn patience() -> u32 {
-    PATIENCE.load(Ordering::Relaxed)
-}
-
-/// A time limit as it applies on this machine.
-pub fn extended(limit: Duration) -> Duration {
-    limit.saturating_mul(patience())
-}
-
-/// Ends some work at its limit, which `--patience` extends.
-///
-/// # Errors
-/// The limit was reached.
-pub async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T, Elapsed> {
-    #[expect(clippy::disallowed_methods, reason = "this is what others call")]
-    tokio::time::timeout(extended(limit), work).await
-}
-
-/// Practically no limit, for waits that are ended by a stop.
-pub const FOREVER: Duration = Duration::from_hours(365 * 24);
-
-/// The limit, the interval and the stop of a wait.
 #[derive(Clone, Debug)]
+// RENAME: WaitOptions
 pub struct Patience {
-    /// Give up after this.
+    /// Give up after this time, which `--patience` extends.
     pub limit: Duration,
     /// Pause between two checks.
+    // RENAME: interval
     pub every: Duration,
     /// Give up immediately.
     pub stop: CancellationToken,
 }
 
-/// Waits for this time.
+impl Patience {
+    /// For a wait that only its limit ends.
+    pub fn without_stop(limit: Duration, interval: Duration) -> Self {
+        Self {
+            limit,
+            every: interval,
+            stop: CancellationToken::new(),
+        }
+    }
+
+    fn has_time_for_next_check(&self, deadline: Instant) -> bool {
+        Instant::now() + self.every < deadline
+    }
+}
+
+/// Multiplies all time limits of this process, because the machine is slow.
+// RENAME: set_patience_factor
+pub fn multiply_limits(factor: Option<u32>) {
+    PATIENCE_FACTOR.store(factor.unwrap_or(1), Ordering::Relaxed);
+}
+
+/// What time limits are multiplied with.
+// RENAME: patience_factor
+pub fn patience() -> u32 {
+    PATIENCE_FACTOR.load(Ordering::Relaxed)
+}
+
+/// A time limit as it applies on this machine.
+// RENAME: extend_by_patience
+pub fn extended(limit: Duration) -> Duration {
+    limit.saturating_mul(patience())
+}
+
+/// Ends some work at its limit, which `--patience` extends.
+pub async fn timeout<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T, Elapsed> {
+    #[expect(clippy::disallowed_methods, reason = "this is what others call")]
+    tokio::time::timeout(extended(limit), work).await
+}
+
+/// Sleeps, unless it is stopped.
 ///
 /// # Errors
-/// [`WaitError::Stopped`] if the stop fires.
+/// [`WaitError::Stopped`] with this name.
 pub async fn pause(
-    what: impl Display,
-    time: Duration,
+    name: impl Display,
+    duration: Duration,
     stop: &CancellationToken,
 ) -> Result<(), WaitError> {
     tokio::select! {
-        () = stop.cancelled() => Err(WaitError::Stopped { what: what.to_string() }),
-        () = sleep(time) => Ok(()),
+        () = stop.cancelled() => Err(WaitError::stopped(name)),
+        () = sleep(duration) => Ok(()),
     }
 }
 
 /// Checks a condition until it holds.
 ///
 /// # Errors
-/// [`WaitError`] if the limit is reached, the condition can never hold, or the stop fires. A check that hangs is ended at the limit.
+/// If the limit is reached, the condition can never hold, or the stop fires. A check that hangs is ended at the limit.
 pub async fn wait<T, F, Fut>(
-    what: impl Display,
-    patience: &Patience,
-    mut look: F,
+    condition: impl Display,
+    options: &Patience,
+    mut check: F,
 ) -> Result<T, WaitError>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Attempt<T>>,
 {
-    let limit = extended(patience.limit);
-    let end = Instant::now() + limit;
-    let (mut first, mut last) = (
-        None::<String>,
-        "nothing: the first check did not return".to_owned(),
-    );
+    let limit = extended(options.limit);
+    let deadline = Instant::now() + limit;
+    let mut first_observation: Option<String> = None;
+    let mut last_observation = NO_OBSERVATION.to_owned();
+
     loop {
-        let seen = tokio::select! {
+        let attempt = tokio::select! {
             biased;
-            () = patience.stop.cancelled() => return Err(WaitError::Stopped { what: what.to_string() }),
-            seen = timeout_at(end, look()) => seen,
+            () = options.stop.cancelled() => return Err(WaitError::stopped(condition)),
+            attempt = timeout_at(deadline, check()) => attempt,
         };
-        match seen {
+        match attempt {
             Ok(Attempt::Done(value)) => return Ok(value),
-            Ok(Attempt::Never(why)) => {
+            Ok(Attempt::Never(reason)) => {
                 return Err(WaitError::Never {
-                    what: what.to_string(),
-                    why,
+                    what: condition.to_string(),
+                    why: reason,
                 });
             }
-            Ok(Attempt::NotYet(saw)) => {
-                first.get_or_insert_with(|| saw.clone());
-                last = saw;
+            Ok(Attempt::NotYet(observation)) => {
+                first_observation.get_or_insert_with(|| observation.clone());
+                last_observation = observation;
             }
-            Err(_) => {}
+            Err(_elapsed) => {}
         }
-        if Instant::now() + patience.every >= end {
-            let first = first.unwrap_or_else(|| last.clone());
+
+        if !options.has_time_for_next_check(deadline) {
             return Err(WaitError::TimedOut {
-                what: what.to_string(),
+                what: condition.to_string(),
                 limit,
-                first,
-                last,
+                first_observation: first_observation.unwrap_or_else(|| NO_OBSERVATION.to_owned()),
+                last_observation,
             });
         }
         tokio::select! {
-            () = patience.stop.cancelled() => {}
-            () = sleep(patience.every) => {}
+            () = options.stop.cancelled() => {}
+            () = sleep(options.every) => {}
         }
     }
 }
 
-/// Takes samples until one is `enough`, the limit is reached or the stop fires; returns the last one. At least one is taken.
+/// Takes samples until one is enough, the limit is reached or the stop fires; returns the last one. At least one is taken.
+// RENAME: sample_until
 pub async fn last_seen<T>(
-    patience: &Patience,
-    mut sample: impl AsyncFnMut() -> T,
-    enough: impl Fn(&T) -> bool,
+    options: &Patience,
+    mut take_sample: impl AsyncFnMut() -> T,
+    is_enough: impl Fn(&T) -> bool,
 ) -> T {
-    let end = Instant::now() + extended(patience.limit);
+    let deadline = Instant::now() + extended(options.limit);
     loop {
-        let seen = sample().await;
-        if enough(&seen) || Instant::now() + patience.every >= end {
-            return seen;
+        let sample = take_sample().await;
+        if is_enough(&sample) || !options.has_time_for_next_check(deadline) {
+            return sample;
         }
+
         tokio::select! {
             biased;
-            () = patience.stop.cancelled() => return seen,
-            () = sleep(patience.every) => {}
+            () = options.stop.cancelled() => return sample,
+            () = sleep(options.every) => {}
         }
     }
 }
@@ -189,33 +213,43 @@ pub async fn last_seen<T>(
 mod tests {
     use super::*;
 
-    fn patience(limit: u64) -> Patience {
-        Patience {
-            limit: Duration::from_secs(limit),
-            every: Duration::from_millis(500),
-            stop: CancellationToken::new(),
-        }
+    fn within_seconds(limit: u64) -> Patience {
+        Patience::without_stop(Duration::from_secs(limit), Duration::from_millis(500))
+    }
+
+    /// Counts its samples, and returns the last count.
+    async fn count_up_to(target: u32, options: &Patience) -> u32 {
+        let mut count = 0;
+        last_seen(
+            options,
+            async || {
+                count += 1;
+                count
+            },
+            |count| *count == target,
+        )
+        .await
     }
 
     #[tokio::test(start_paused = true)]
-    async fn says_what_it_saw_first_and_last() {
-        let mut n = 0;
-        let error = wait("all members voting", &patience(3), || {
-            n += 1;
-            let saw = format!("{} of 3", n.min(2));
-            async move { Attempt::<()>::NotYet(saw) }
+    async fn a_timeout_reports_the_first_and_last_observation() {
+        let mut checks = 0;
+        let result = wait("all members voting", &within_seconds(3), || {
+            checks += 1;
+            let observation = format!("{} of 3", checks.min(2));
+            async move { Attempt::<()>::NotYet(observation) }
         })
-        .await
-        .expect_err("it never holds");
+        .await;
+
         assert_eq!(
-            error.to_string(),
+            result.expect_err("it never holds").to_string(),
             "all members voting: not within 3.0s; first seen: 1 of 3; last seen: 2 of 3"
         );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_look_that_hangs_is_cut_off() {
-        let error = wait("x", &patience(2), std::future::pending::<Attempt<()>>)
+    async fn a_check_that_hangs_is_cut_off() {
+        let error = wait("x", &within_seconds(2), std::future::pending::<Attempt<()>>)
             .await
             .expect_err("it hangs");
         assert!(matches!(error, WaitError::TimedOut { .. }), "{error}");
@@ -223,34 +257,25 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_stop_ends_the_wait_at_once() {
-        let patience = patience(60);
-        patience.stop.cancel();
-        let error = wait("x", &patience, || async {
+        let options = within_seconds(60);
+        options.stop.cancel();
+
+        let result = wait("x", &options, || async {
             Attempt::<()>::NotYet("y".into())
         })
-        .await
-        .expect_err("stopped");
+        .await;
+
+        let error = result.expect_err("stopped");
         assert!(matches!(error, WaitError::Stopped { .. }), "{error}");
     }
 
     #[tokio::test(start_paused = true)]
     async fn the_last_sample_is_returned_whatever_ends_the_wait() {
-        let patience = patience(2);
-        let count = async |enough: u32| {
-            let mut n = 0;
-            last_seen(
-                &patience,
-                async || {
-                    n += 1;
-                    n
-                },
-                |n| *n == enough,
-            )
-            .await
-        };
-        assert_eq!(count(2).await, 2);
-        assert_eq!(count(99).await, 4, "the limit passed");
-        patience.stop.cancel();
-        assert_eq!(count(99).await, 1);
+        let options = within_seconds(2);
+        assert_eq!(count_up_to(2, &options).await, 2);
+        assert_eq!(count_up_to(99, &options).await, 4, "the limit passed");
+
+        options.stop.cancel();
+        assert_eq!(count_up_to(99, &options).await, 1);
     }
 }

@@ -2,93 +2,92 @@
 
 use std::error::Error as _;
 
-use etcd_client::Error;
-use thiserror::Error as ThisError;
+use thiserror::Error;
 
 use crate::event::upstream::etcd::Failure;
 
+/// Messages of the transport (tonic 0.14, rustls 0.23) if no connection was made.
+const NOT_CONNECTED_MESSAGES: [&str; 3] = ["Connection refused", "certificate", "HandshakeFailure"];
+
 /// A failed call to one member.
-#[derive(Debug, ThisError)]
-#[error("{endpoint}: cannot {op}: {said}")]
-pub struct EtcdError {
-    /// The operation.
-    pub op: &'static str,
-    /// The endpoint.
-    pub endpoint: String,
-    /// The message of etcd or of the transport.
-    pub said: String,
-    /// What the failure means.
-    pub failure: Failure,
+#[derive(Debug, Error)]
+#[error("{endpoint}: cannot {operation}: {message}")]
+pub(in crate::agent) struct EtcdError {
+    pub(super) operation: &'static str,
+    pub(super) endpoint: String,
+    /// From etcd or from the transport.
+    pub(super) message: String,
+    /// Says whether the call may have taken effect.
+    pub(in crate::agent) failure: Failure,
 }
 
-/// Messages of the transport (tonic 0.14, rustls 0.23) if no connection was made.
-const NOT_CONNECTED: [&str; 3] = ["Connection refused", "certificate", "HandshakeFailure"];
-
 impl EtcdError {
-    /// No answer within the caller's limit.
-    pub fn late(op: &'static str, endpoint: &str) -> Self {
-        Self {
-            op,
-            endpoint: endpoint.to_owned(),
-            said: "no answer in time".into(),
-            failure: Failure::NoAnswer,
-        }
-    }
-
-    pub(super) fn new(op: &'static str, endpoint: &str, error: &Error) -> Self {
-        let said = words(error);
+    pub(super) fn new(operation: &'static str, endpoint: &str, error: &etcd_client::Error) -> Self {
+        let message = message_with_causes(error);
         let failure = match error {
             // a status that the client itself has made, and not etcd, has a source
-            Error::GRpcStatus(status) if status.source().is_none() => {
-                Failure::refused(status.code().into(), &said)
+            etcd_client::Error::GRpcStatus(status) if status.source().is_none() => {
+                Failure::refused(status.code().into(), &message)
             }
-            _ if NOT_CONNECTED.iter().any(|words| said.contains(words)) => Failure::NotSent,
+            _ if is_not_connected(&message) => Failure::NotSent,
             _ => Failure::NoAnswer,
         };
+
         Self {
-            op,
+            operation,
             endpoint: endpoint.to_owned(),
-            said,
+            message,
             failure,
         }
     }
+
+    pub(super) fn timed_out(operation: &'static str, endpoint: &str) -> Self {
+        Self {
+            operation,
+            endpoint: endpoint.to_owned(),
+            message: "no answer in time".into(),
+            failure: Failure::NoAnswer,
+        }
+    }
 }
 
-fn words(error: &Error) -> String {
-    match error {
-        Error::GRpcStatus(status) => {
-            let mut text = status.message().to_owned();
-            let mut next = status.source();
-            while let Some(cause) = next {
-                text = format!("{text}: {cause}");
-                next = cause.source();
-            }
-            text
-        }
-        other => other.to_string(),
+fn is_not_connected(message: &str) -> bool {
+    NOT_CONNECTED_MESSAGES
+        .iter()
+        .any(|text| message.contains(text))
+}
+
+fn message_with_causes(error: &etcd_client::Error) -> String {
+    let etcd_client::Error::GRpcStatus(status) = error else {
+        return error.to_string();
+    };
+
+    let mut message = status.message().to_owned();
+    let mut next_cause = status.source();
+    while let Some(cause) = next_cause {
+        message = format!("{message}: {cause}");
+        next_cause = cause.source();
     }
+    message
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn classify(message: &str) -> Failure {
+        let error = etcd_client::Error::IoError(std::io::Error::other(message.to_owned()));
+        EtcdError::new("put a key", "", &error).failure
+    }
+
     #[test]
-    fn only_a_connection_that_never_came_to_be_has_surely_changed_nothing() {
-        let failure = |said: &str| {
-            EtcdError::new(
-                "put a key",
-                "",
-                &Error::IoError(std::io::Error::other(said.to_owned())),
-            )
-            .failure
-        };
+    fn only_a_call_without_a_connection_has_certainly_changed_nothing() {
         assert_eq!(
-            failure("transport error: connection reset by peer"),
+            classify("transport error: connection reset by peer"),
             Failure::NoAnswer
         );
         assert_eq!(
-            failure("transport error: tcp connect error: Connection refused (os error 111)"),
+            classify("transport error: tcp connect error: Connection refused (os error 111)"),
             Failure::NotSent
         );
     }

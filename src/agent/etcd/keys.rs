@@ -1,76 +1,108 @@
 //! Keys and values, through one member.
 
 use etcd_client::{GetOptions, ResponseHeader};
+use futures_util::stream::{self, StreamExt, TryStreamExt};
 
-use super::client::Client;
+use super::client::EtcdClient;
 use super::error::EtcdError;
 
-/// Keys in one answer; keeps it far below the client's limit of 4 MiB.
-const PAGE: i64 = 4_000;
+/// Keeps an answer far below the client's limit of 4 MiB.
+const KEYS_PER_PAGE: i64 = 4_000;
+/// In a request, etcd takes this for its newest revision.
+const NEWEST_REVISION: i64 = 0;
+/// The prefix of entries that only fill the store.
+const FILL_PREFIX: &str = "joinder/fill/";
+const PARALLEL_FILL_WRITES: usize = 16;
 
-impl Client {
+pub(in crate::agent) struct ReadResult {
+    /// `None` if the key does not exist.
+    pub(in crate::agent) value: Option<Vec<u8>>,
+    /// The revision of the store, not of the key.
+    pub(in crate::agent) revision: u64,
+}
+
+impl EtcdClient {
     /// Puts a value; returns the store's new revision.
-    ///
-    /// # Errors
-    /// Any [`EtcdError`]; its `failure` says whether the value may have been written.
-    pub async fn put(&self, key: &str, value: impl Into<Vec<u8>>) -> Result<u64, EtcdError> {
-        let answer = self
-            .limited("put a key", self.inner.clone().put(key, value, None))
+    pub(in crate::agent) async fn put(
+        &self,
+        key: &str,
+        value: impl Into<Vec<u8>>,
+    ) -> Result<u64, EtcdError> {
+        let response = self
+            .call("put a key", self.grpc().put(key, value, None))
             .await?;
-        Ok(revision(answer.header()))
+        Ok(store_revision(response.header()))
     }
 
-    /// Reads a key linearizably; returns its value, if it exists, and the store's revision.
-    ///
-    /// # Errors
-    /// Any [`EtcdError`].
-    pub async fn get(&self, key: &str) -> Result<(Option<Vec<u8>>, u64), EtcdError> {
-        let answer = self
-            .limited("read a key", self.inner.clone().get(key, None))
-            .await?;
-        Ok((
-            answer.kvs().first().map(|kv| kv.value().to_vec()),
-            revision(answer.header()),
-        ))
+    /// Reads a key linearizably.
+    pub(in crate::agent) async fn get(&self, key: &str) -> Result<ReadResult, EtcdError> {
+        let response = self.call("read a key", self.grpc().get(key, None)).await?;
+        Ok(ReadResult {
+            value: response.kvs().first().map(|entry| entry.value().to_vec()),
+            revision: store_revision(response.header()),
+        })
     }
 
-    /// The names of all keys with this prefix, at one revision, sorted. The first request is linearizable.
-    ///
-    /// # Errors
-    /// Any [`EtcdError`].
-    pub async fn names(&self, prefix: &str) -> Result<Vec<String>, EtcdError> {
-        let (mut names, mut at) = (Vec::new(), 0);
-        let end = after(prefix);
-        let mut from = prefix.as_bytes().to_vec();
+    /// All keys with this prefix, at one revision, sorted. The first request is linearizable.
+    pub(in crate::agent) async fn list_keys(&self, prefix: &str) -> Result<Vec<String>, EtcdError> {
+        let mut keys = Vec::new();
+        let mut page_start = prefix.as_bytes().to_vec();
+        let mut revision = NEWEST_REVISION;
+
         loop {
             let options = GetOptions::new()
-                .with_range(end.clone())
+                .with_range(range_end(prefix))
                 .with_keys_only()
-                .with_limit(PAGE)
-                .with_revision(at);
-            let answer = self
-                .limited("list keys", self.inner.clone().get(from, Some(options)))
+                .with_limit(KEYS_PER_PAGE)
+                .with_revision(revision);
+            let page = self
+                .call("list keys", self.grpc().get(page_start, Some(options)))
                 .await?;
-            if at == 0 {
-                at = answer.header().map_or(0, ResponseHeader::revision);
+
+            if revision == NEWEST_REVISION {
+                revision = page
+                    .header()
+                    .map_or(NEWEST_REVISION, ResponseHeader::revision);
             }
-            names.extend(
-                answer
-                    .kvs()
-                    .iter()
-                    .map(|kv| String::from_utf8_lossy(kv.key()).into_owned()),
-            );
-            match answer.kvs().last() {
+            for entry in page.kvs() {
+                keys.push(String::from_utf8_lossy(entry.key()).into_owned());
+            }
+
+            match page.kvs().last() {
                 // the next possible key
-                Some(last) if answer.more() => from = [last.key(), &[0]].concat(),
-                _ => return Ok(names),
+                Some(last) if page.more() => page_start = [last.key(), &[0]].concat(),
+                _ => return Ok(keys),
             }
         }
+    }
+
+    /// Writes entries below [`FILL_PREFIX`], several in parallel, each with its own key.
+    ///
+    /// # Errors
+    /// The first failure; other writes in progress are abandoned.
+    pub(in crate::agent) async fn fill(
+        &self,
+        entries: u32,
+        value_size: usize,
+    ) -> Result<(), EtcdError> {
+        stream::iter(0..entries)
+            .map(|index| self.put_fill_entry(index, value_size))
+            .buffer_unordered(PARALLEL_FILL_WRITES)
+            .try_collect()
+            .await
+    }
+
+    async fn put_fill_entry(&self, index: u32, value_size: usize) -> Result<(), EtcdError> {
+        let key = format!("{FILL_PREFIX}{index:08}");
+        let value = vec![b'x'; value_size];
+        self.call("put an entry", self.grpc().put(key, value, None))
+            .await?;
+        Ok(())
     }
 }
 
 /// The first key after all keys with this prefix; joinder's prefixes end in a letter or a slash.
-fn after(prefix: &str) -> Vec<u8> {
+fn range_end(prefix: &str) -> Vec<u8> {
     let mut end = prefix.as_bytes().to_vec();
     if let Some(last) = end.last_mut() {
         *last = last.saturating_add(1);
@@ -78,7 +110,7 @@ fn after(prefix: &str) -> Vec<u8> {
     end
 }
 
-fn revision(header: Option<&ResponseHeader>) -> u64 {
+fn store_revision(header: Option<&ResponseHeader>) -> u64 {
     header
         .and_then(|header| u64::try_from(header.revision()).ok())
         .unwrap_or(0)
@@ -90,6 +122,6 @@ mod tests {
 
     #[test]
     fn a_prefix_ends_before_the_next_one() {
-        assert_eq!(after("joinder/x/own/"), b"joinder/x/own0");
+        assert_eq!(range_end("joinder/x/own/"), b"joinder/x/own0");
     }
 }

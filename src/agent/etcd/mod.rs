@@ -2,10 +2,15 @@
 //! effect.
 
 mod client;
+mod credentials;
 mod error;
 mod keys;
+mod members;
 mod metrics;
 
-pub use client::{Client, Credentials, EtcdAccess, MemberChange};
-pub use error::EtcdError;
-pub use metrics::metrics;
+pub(super) use client::EtcdClient;
+pub use credentials::EtcdAccess;
+pub(super) use credentials::{Credentials, CredentialsError};
+pub(super) use error::EtcdError;
+pub use members::MemberChange;
+pub(super) use metrics::parse_metrics;

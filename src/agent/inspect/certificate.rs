@@ -11,6 +11,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, SubjectPublicKeyInfoDer};
 use sha2::{Digest, Sha256};
 use x509_parser::prelude::{AttributeTypeAndValue, GeneralName, ParsedExtension, X509Certificate};
 use x509_parser::public_key::PublicKey;
+use x509_parser::time::ASN1Time;
 
 use super::InspectError;
 use crate::agent::pki;
@@ -20,62 +21,60 @@ use crate::event::inspection::Certificate;
 const FINGERPRINT_DIGITS: usize = 16;
 
 /// The certificates in a PEM file, at least one. `written`: when the file was written.
-pub(super) fn parse_all(pem: &[u8], written: Timestamp) -> Result<Vec<Certificate>, InspectError> {
-    let mut all = Vec::new();
+pub(super) fn parse_certificates(
+    pem: &[u8],
+    written: Timestamp,
+) -> Result<Vec<Certificate>, InspectError> {
+    let mut certificates = Vec::new();
     for der in CertificateDer::pem_slice_iter(pem) {
-        let der = der.map_err(invalid)?;
-        let (_, certificate) = x509_parser::parse_x509_certificate(&der).map_err(invalid)?;
-        all.push(describe(&certificate, written)?);
+        let der = der.map_err(InspectError::invalid_pem)?;
+        let (_, certificate) =
+            x509_parser::parse_x509_certificate(&der).map_err(InspectError::invalid_pem)?;
+        certificates.push(describe_certificate(&certificate, written)?);
     }
-    if all.is_empty() {
-        Err(invalid("the file holds no certificate"))
-    } else {
-        Ok(all)
+
+    if certificates.is_empty() {
+        return Err(InspectError::invalid_pem("the file holds no certificate"));
     }
+    Ok(certificates)
 }
 
 /// The fingerprint of the public key that belongs to a private one; `None` if its algorithm is not known here.
-pub(super) fn private_key(pem: &[u8]) -> Result<Option<String>, InspectError> {
-    PrivateKeyDer::from_pem_slice(pem).map_err(invalid)?;
-    Ok(pki::read_key(pem)
-        .ok()
-        .map(|pair| fingerprint(&pair.subject_public_key_info())))
+pub(super) fn fingerprint_private_key(pem: &[u8]) -> Result<Option<String>, InspectError> {
+    PrivateKeyDer::from_pem_slice(pem).map_err(InspectError::invalid_pem)?;
+
+    let key_pair = pki::parse_key(pem).ok();
+    Ok(key_pair.map(|pair| fingerprint(&pair.subject_public_key_info())))
 }
 
-/// The fingerprint of a public key.
-pub(super) fn public_key(pem: &[u8]) -> Result<String, InspectError> {
-    Ok(fingerprint(
-        &SubjectPublicKeyInfoDer::from_pem_slice(pem).map_err(invalid)?,
-    ))
+pub(super) fn fingerprint_public_key(pem: &[u8]) -> Result<String, InspectError> {
+    let key = SubjectPublicKeyInfoDer::from_pem_slice(pem).map_err(InspectError::invalid_pem)?;
+    Ok(fingerprint(&key))
 }
 
-fn describe(
+fn describe_certificate(
     certificate: &X509Certificate<'_>,
     written: Timestamp,
 ) -> Result<Certificate, InspectError> {
-    let not_after =
-        Timestamp::from_second(certificate.validity().not_after.timestamp()).map_err(invalid)?;
+    let subject = certificate.subject();
+    let not_after = to_timestamp(certificate.validity().not_after)?;
+    let not_before = to_timestamp(certificate.validity().not_before)?;
+    let lifetime_seconds = u64::try_from(not_after.duration_since(written).as_secs()).unwrap_or(0);
+
     let mut description = Certificate {
-        common_name: texts(certificate.subject().iter_common_name())
+        common_name: attribute_texts(subject.iter_common_name())
             .pop_first()
             .unwrap_or_default(),
-        organizations: texts(certificate.subject().iter_organization()),
+        organizations: attribute_texts(subject.iter_organization()),
         names: BTreeSet::new(),
         usages: BTreeSet::new(),
         key_type: key_type(certificate),
         public_key: fingerprint(certificate.public_key().raw),
         key_id: None,
         issuer_key_id: None,
-        not_before: Timestamp::from_second(certificate.validity().not_before.timestamp())
-            .map_err(invalid)?,
+        not_before,
         not_after,
-        lifetime: Duration::from_secs(
-            not_after
-                .duration_since(written)
-                .as_secs()
-                .try_into()
-                .unwrap_or(0),
-        ),
+        lifetime: Duration::from_secs(lifetime_seconds),
     };
     for extension in certificate.extensions() {
         add_extension(&mut description, extension.parsed_extension());
@@ -83,55 +82,57 @@ fn describe(
     Ok(description)
 }
 
-fn add_extension(certificate: &mut Certificate, extension: &ParsedExtension<'_>) {
-    let usages = match extension {
-        ParsedExtension::KeyUsage(usage) => {
-            vec![
-                ("digital signature", usage.digital_signature()),
-                ("signing certificates", usage.key_cert_sign()),
-            ]
-        }
-        ParsedExtension::ExtendedKeyUsage(usage) => {
-            vec![
-                ("server auth", usage.server_auth),
-                ("client auth", usage.client_auth),
-                ("any purpose", usage.any),
-            ]
-        }
-        ParsedExtension::BasicConstraints(constraints) => vec![("CA", constraints.ca)],
-        ParsedExtension::SubjectAlternativeName(names) => {
-            return certificate
-                .names
-                .extend(names.general_names.iter().filter_map(name));
-        }
-        ParsedExtension::SubjectKeyIdentifier(id) => {
-            return certificate.key_id = Some(fingerprint(id.0));
-        }
-        ParsedExtension::AuthorityKeyIdentifier(id) => {
-            return certificate.issuer_key_id =
-                id.key_identifier.as_ref().map(|id| fingerprint(id.0));
-        }
-        _ => return,
-    };
-    certificate.usages.extend(
-        usages
-            .into_iter()
-            .filter(|(_, is_allowed)| *is_allowed)
-            .map(|(usage, _)| usage.to_owned()),
-    );
+fn to_timestamp(time: ASN1Time) -> Result<Timestamp, InspectError> {
+    Timestamp::from_second(time.timestamp()).map_err(InspectError::invalid_pem)
 }
 
-fn name(name: &GeneralName<'_>) -> Option<String> {
+fn add_extension(certificate: &mut Certificate, extension: &ParsedExtension<'_>) {
+    match extension {
+        ParsedExtension::KeyUsage(usage) => {
+            add_usage_if(usage.digital_signature(), "digital signature", certificate);
+            add_usage_if(usage.key_cert_sign(), "signing certificates", certificate);
+        }
+        ParsedExtension::ExtendedKeyUsage(usage) => {
+            add_usage_if(usage.server_auth, "server auth", certificate);
+            add_usage_if(usage.client_auth, "client auth", certificate);
+            add_usage_if(usage.any, "any purpose", certificate);
+        }
+        ParsedExtension::BasicConstraints(constraints) => {
+            add_usage_if(constraints.ca, "CA", certificate);
+        }
+        ParsedExtension::SubjectAlternativeName(alternatives) => {
+            let names = alternatives.general_names.iter().filter_map(describe_name);
+            certificate.names.extend(names);
+        }
+        ParsedExtension::SubjectKeyIdentifier(id) => certificate.key_id = Some(fingerprint(id.0)),
+        ParsedExtension::AuthorityKeyIdentifier(authority) => {
+            let id = authority.key_identifier.as_ref();
+            certificate.issuer_key_id = id.map(|id| fingerprint(id.0));
+        }
+        _ => {}
+    }
+}
+
+fn add_usage_if(is_allowed: bool, usage: &str, certificate: &mut Certificate) {
+    if is_allowed {
+        certificate.usages.insert(usage.to_owned());
+    }
+}
+
+/// A DNS name or an IP address; `None` for other kinds of names.
+fn describe_name(name: &GeneralName<'_>) -> Option<String> {
     match name {
         GeneralName::DNSName(name) => Some(name.to_lowercase()),
-        GeneralName::IPAddress(bytes) => {
-            let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
-            v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from))
-                .ok()
-                .map(|address| address.to_string())
-        }
+        GeneralName::IPAddress(bytes) => Some(parse_address(bytes)?.to_string()),
         _ => None,
     }
+}
+
+fn parse_address(bytes: &[u8]) -> Option<IpAddr> {
+    if let Ok(v4) = <[u8; 4]>::try_from(bytes) {
+        return Some(v4.into());
+    }
+    <[u8; 16]>::try_from(bytes).ok().map(IpAddr::from)
 }
 
 fn key_type(certificate: &X509Certificate<'_>) -> String {
@@ -142,7 +143,9 @@ fn key_type(certificate: &X509Certificate<'_>) -> String {
     }
 }
 
-fn texts<'a>(attributes: impl Iterator<Item = &'a AttributeTypeAndValue<'a>>) -> BTreeSet<String> {
+fn attribute_texts<'a>(
+    attributes: impl Iterator<Item = &'a AttributeTypeAndValue<'a>>,
+) -> BTreeSet<String> {
     attributes
         .filter_map(|attribute| attribute.as_str().ok())
         .map(str::to_owned)
@@ -155,13 +158,14 @@ fn fingerprint(bytes: &[u8]) -> String {
     digest
 }
 
-fn invalid(error: impl std::fmt::Display) -> InspectError {
-    InspectError::Pem(error.to_string())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn read_fixture(name: &str) -> Vec<u8> {
+        let path = format!("{}/tests/data/pki/{name}", env!("CARGO_MANIFEST_DIR"));
+        std::fs::read(path).expect("a file of the tests")
+    }
 
     #[test]
     fn a_certificate_and_its_key_have_the_same_fingerprint() {
@@ -170,19 +174,16 @@ mod tests {
             ("p256", "ECDSA-P256"),
             ("p384", "ECDSA-P384"),
         ] {
-            let read = |extension| {
-                std::fs::read(format!(
-                    "{}/tests/data/pki/{name}.{extension}",
-                    env!("CARGO_MANIFEST_DIR")
-                ))
-                .expect("read")
-            };
-            let certificate = parse_all(&read("crt"), Timestamp::UNIX_EPOCH)
+            let cert = read_fixture(&format!("{name}.crt"));
+            let key = read_fixture(&format!("{name}.key"));
+
+            let certificate = parse_certificates(&cert, Timestamp::UNIX_EPOCH)
                 .expect("a certificate")
                 .remove(0);
+
             assert_eq!(certificate.key_type, key_type);
             assert_eq!(
-                private_key(&read("key")).expect("a key"),
+                fingerprint_private_key(&key).expect("a key"),
                 Some(certificate.public_key)
             );
         }

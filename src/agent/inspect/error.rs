@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use thiserror::Error;
 
 use crate::agent::etcd::EtcdError;
+use crate::agent::http_client::HttpError;
 use crate::event::NotCollected;
 
 /// Why something could not be read or tried.
@@ -18,7 +19,7 @@ pub(in crate::agent) enum InspectError {
     #[error("not valid JSON: {0}")]
     Json(#[from] serde_json::Error),
     #[error("not a valid certificate or key: {0}")]
-    Pem(String),
+    Pem(#[source] Box<dyn std::error::Error + Send + Sync>),
     #[error("{0} is missing")]
     Missing(String),
     #[error("{path} was answered with status {status}: {message}")]
@@ -27,8 +28,10 @@ pub(in crate::agent) enum InspectError {
         status: u16,
         message: String,
     },
-    #[error("{0}")]
-    NoAnswer(String),
+    #[error("{target} did not answer in time")]
+    ProbeTimeout { target: String },
+    #[error(transparent)]
+    Http(#[from] HttpError),
     #[error("cannot read etcd's process: {0}")]
     Process(#[from] procfs::ProcError),
     #[error(transparent)]
@@ -38,6 +41,14 @@ pub(in crate::agent) enum InspectError {
 }
 
 impl InspectError {
+    pub(super) fn invalid_pem(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        Self::Pem(error.into())
+    }
+
+    pub(super) fn missing(description: impl Into<String>) -> Self {
+        Self::Missing(description.into())
+    }
+
     /// For `map_err` after reading this file.
     pub(super) fn reading(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Read {

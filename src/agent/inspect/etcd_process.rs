@@ -1,4 +1,4 @@
-//! What the running etcd really does, as the kernel sees it: where its files are, and on which sockets it answers strangers.
+//! What the running etcd really does, as the kernel sees it: where its files are, and on which sockets it answers anonymous clients.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -13,9 +13,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsConnector;
 
 use super::InspectError;
-use super::connect::{connect, in_time};
-use crate::agent::procfs_reader::Proc;
-use crate::agent::{PROBE_SOURCE, http_client, tls};
+use super::connect::{connect_directly, with_probe_timeout};
+use crate::agent::http_client::{Method, request_over};
+use crate::agent::procfs_reader::ProcFs;
+use crate::agent::{PROBE_SOURCE, tls};
 use crate::event::inspection::{Listener, StoredFile};
 
 /// etcd serves this to clients and to peers, but not on its port for metrics, which needs no certificate.
@@ -26,72 +27,73 @@ pub(super) struct EtcdProcess(Process);
 
 impl EtcdProcess {
     pub(super) fn find() -> Result<Self, InspectError> {
-        let etcd = Proc::of_node()
-            .find(&["etcd"])
+        let etcd = ProcFs::of_node()
+            .find_oldest(&["etcd"])
             .pop()
-            .ok_or_else(|| InspectError::Missing("a running etcd".into()))?;
+            .ok_or_else(|| InspectError::missing("a running etcd"))?;
         Ok(Self(Process::new(etcd.pid.cast_signed())?))
     }
 
     /// Where its database and its write-ahead log are.
-    pub(super) fn storage(&self) -> Result<Vec<StoredFile>, InspectError> {
-        let in_container = self.0.mountinfo()?.0;
-        let on_node = Process::myself()?.mountinfo()?.0;
+    pub(super) fn locate_storage(&self) -> Result<Vec<StoredFile>, InspectError> {
+        let container_mounts = self.0.mountinfo()?.0;
+        let node_mounts = Process::myself()?.mountinfo()?.0;
 
-        let open_files: Vec<PathBuf> = self
-            .descriptors()?
-            .filter_map(|target| {
-                if let FDTarget::Path(path) = target {
-                    Some(path)
-                } else {
-                    None
-                }
-            })
-            .collect();
+        let open_files = self.open_files()?;
         let database = open_files.iter().find(|path| path.ends_with("snap/db"));
         let log = open_files
             .iter()
             .find(|path| path.extension().is_some_and(|extension| extension == "wal"));
-        let located = [database, log].map(|path| locate(path?, &in_container, &on_node));
-        located
-            .into_iter()
-            .collect::<Option<_>>()
-            .ok_or_else(|| InspectError::Missing("an open database or log of etcd".into()))
+
+        let mut storage = Vec::new();
+        for path in [database, log] {
+            let file = path
+                .and_then(|path| locate_file(path, &container_mounts, &node_mounts))
+                .ok_or_else(|| InspectError::missing("an open database or log of etcd"))?;
+            storage.push(file);
+        }
+        Ok(storage)
     }
 
-    /// Asks on each socket on which it listens, with and without TLS, and without a certificate.
-    pub(super) async fn ask_anonymously(&self) -> Result<Vec<Listener>, InspectError> {
-        let own: BTreeSet<u64> = self
-            .descriptors()?
-            .filter_map(|target| {
-                if let FDTarget::Socket(inode) = target {
-                    Some(inode)
-                } else {
-                    None
-                }
-            })
-            .collect();
-        // a kernel without IPv6 has no such table
-        let sockets = self
-            .0
-            .tcp()?
-            .into_iter()
-            .chain(self.0.tcp6().unwrap_or_default());
-        let listening = sockets
-            .filter(|socket| socket.state == TcpState::Listen && own.contains(&socket.inode));
-        let addresses: BTreeSet<SocketAddr> =
-            listening.map(|socket| socket.local_address).collect();
+    /// Sends a request to each socket on which it listens, with and without TLS, and without a certificate.
+    pub(super) async fn probe_listeners(&self) -> Result<Vec<Listener>, InspectError> {
+        let addresses = self.listening_addresses()?;
         if addresses.is_empty() {
-            return Err(InspectError::Missing(
-                "a socket on which etcd listens".into(),
-            ));
+            return Err(InspectError::missing("a socket on which etcd listens"));
         }
-        try_join_all(
-            addresses
-                .into_iter()
-                .map(|address| in_time(address, ask_listener(address))),
-        )
-        .await
+
+        let probes = addresses
+            .into_iter()
+            .map(|address| with_probe_timeout(address, probe_listener(address)));
+        try_join_all(probes).await
+    }
+
+    fn listening_addresses(&self) -> Result<BTreeSet<SocketAddr>, InspectError> {
+        let inodes = self.socket_inodes()?;
+        let mut sockets = self.0.tcp()?;
+        // a kernel without IPv6 has no such table
+        sockets.extend(self.0.tcp6().unwrap_or_default());
+
+        let listening = sockets
+            .into_iter()
+            .filter(|socket| socket.state == TcpState::Listen && inodes.contains(&socket.inode));
+        Ok(listening.map(|socket| socket.local_address).collect())
+    }
+
+    fn open_files(&self) -> Result<Vec<PathBuf>, InspectError> {
+        let paths = self.descriptors()?.filter_map(|target| match target {
+            FDTarget::Path(path) => Some(path),
+            _ => None,
+        });
+        Ok(paths.collect())
+    }
+
+    fn socket_inodes(&self) -> Result<BTreeSet<u64>, InspectError> {
+        let inodes = self.descriptors()?.filter_map(|target| match target {
+            FDTarget::Socket(inode) => Some(inode),
+            _ => None,
+        });
+        Ok(inodes.collect())
     }
 
     fn descriptors(&self) -> Result<impl Iterator<Item = FDTarget>, InspectError> {
@@ -101,26 +103,24 @@ impl EtcdProcess {
 }
 
 /// Finds the file system of a path in the container, and the same file among the mounts of the node.
-fn locate(path: &Path, in_container: &[MountInfo], on_node: &[MountInfo]) -> Option<StoredFile> {
+fn locate_file(
+    path: &Path,
+    container_mounts: &[MountInfo],
+    node_mounts: &[MountInfo],
+) -> Option<StoredFile> {
     // of several mounts at one place, the last hides the others
-    let mount = in_container
+    let mount = container_mounts
         .iter()
         .filter(|mount| path.starts_with(&mount.mount_point))
         .max_by_key(|mount| mount.mount_point.as_os_str().len())?;
-    let in_file_system = Path::new(&mount.root).join(path.strip_prefix(&mount.mount_point).ok()?);
 
     let is_volume = mount.mount_point != Path::new("/");
-    let views = on_node.iter().filter(|other| {
-        is_volume && other.majmin == mount.majmin && in_file_system.starts_with(&other.root)
-    });
-    let widest = views.min_by_key(|other| other.root.len());
-    let node_path = widest.and_then(|other| {
-        Some(
-            other
-                .mount_point
-                .join(in_file_system.strip_prefix(&other.root).ok()?),
-        )
-    });
+    let node_path = if is_volume {
+        find_on_node(path, mount, node_mounts)
+    } else {
+        None
+    };
+
     Some(StoredFile {
         path: path.display().to_string(),
         on_node: node_path.map(|path| path.display().to_string()),
@@ -128,33 +128,44 @@ fn locate(path: &Path, in_container: &[MountInfo], on_node: &[MountInfo]) -> Opt
     })
 }
 
-async fn ask_listener(address: SocketAddr) -> Result<Listener, InspectError> {
+/// The path of a file of a volume, in the node's mount that shows most of the same file system.
+fn find_on_node(path: &Path, volume: &MountInfo, node_mounts: &[MountInfo]) -> Option<PathBuf> {
+    let in_volume = path.strip_prefix(&volume.mount_point).ok()?;
+    let in_file_system = Path::new(&volume.root).join(in_volume);
+
+    let widest = node_mounts
+        .iter()
+        .filter(|mount| mount.majmin == volume.majmin && in_file_system.starts_with(&mount.root))
+        .min_by_key(|mount| mount.root.len())?;
+    let in_mount = in_file_system.strip_prefix(&widest.root).ok()?;
+    Some(widest.mount_point.join(in_mount))
+}
+
+async fn probe_listener(address: SocketAddr) -> Result<Listener, InspectError> {
     let ip = if address.ip().is_unspecified() {
         IpAddr::V4(Ipv4Addr::LOCALHOST)
     } else {
         address.ip().to_canonical()
     };
     let target = SocketAddr::new(ip, address.port());
+    let mut schemes = Vec::new();
 
-    let over_http = is_served(connect(target, Some(PROBE_SOURCE)).await?, target).await;
+    let stream = connect_directly(target, Some(PROBE_SOURCE)).await?;
+    if is_served(stream, target).await {
+        schemes.push("http");
+    }
+
     let connector = TlsConnector::from(Arc::new(tls::anonymous_client()));
-    let over_https = match connector
-        .connect(
-            ServerName::from(ip),
-            connect(target, Some(PROBE_SOURCE)).await?,
-        )
-        .await
+    let stream = connect_directly(target, Some(PROBE_SOURCE)).await?;
+    if let Ok(stream) = connector.connect(ServerName::from(ip), stream).await
+        && is_served(stream, target).await
     {
-        Ok(stream) => is_served(stream, target).await,
-        Err(_) => false,
-    };
+        schemes.push("https");
+    }
 
-    let schemes = [("http", over_http), ("https", over_https)]
-        .into_iter()
-        .filter(|(_, is_served)| *is_served);
     Ok(Listener {
         address,
-        served_anonymously: schemes.map(|(scheme, _)| scheme.to_owned()).collect(),
+        served_anonymously: schemes.into_iter().map(str::to_owned).collect(),
     })
 }
 
@@ -163,10 +174,9 @@ async fn is_served(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     target: SocketAddr,
 ) -> bool {
-    matches!(
-        http_client::exchange(stream, &target.to_string(), CLIENT_AND_PEER_PATH, None).await,
-        Ok((200, _))
-    )
+    let server = target.to_string();
+    let response = request_over(stream, Method::Get, &server, CLIENT_AND_PEER_PATH).await;
+    response.is_ok_and(|response| response.status == 200)
 }
 
 #[cfg(test)]
@@ -192,18 +202,18 @@ mod tests {
             "9 8 0:77 / / rw - overlay overlay rw",
             "10 9 8:1 /volumes/a/_data/lib/etcd /data rw - ext4 /dev/sda1 rw",
         ]);
-        let locate = |path: &str| {
-            locate(Path::new(path), &in_container, &on_node)
-                .map(|file| (file.on_node, file.file_system))
-        };
 
+        let path = Path::new("/data/member/snap/db");
+        let file = locate_file(path, &in_container, &on_node).expect("in a mount");
         assert_eq!(
-            locate("/data/member/snap/db"),
-            Some((Some("/var/lib/etcd/member/snap/db".into()), "ext4".into()))
+            file.on_node.as_deref(),
+            Some("/var/lib/etcd/member/snap/db")
         );
-        assert_eq!(
-            locate("/database/member/snap/db"),
-            Some((None, "overlay".into()))
-        );
+        assert_eq!(file.file_system, "ext4");
+
+        let path = Path::new("/database/member/snap/db");
+        let file = locate_file(path, &in_container, &on_node).expect("in a mount");
+        assert_eq!(file.on_node, None);
+        assert_eq!(file.file_system, "overlay");
     }
 }

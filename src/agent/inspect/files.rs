@@ -9,69 +9,81 @@ use std::path::Path;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::{InspectError, certificate, kubeconfig};
+use super::certificate::{fingerprint_private_key, fingerprint_public_key, parse_certificates};
+use super::{InspectError, kubeconfig};
 use crate::event::inspection::{Content, File, KUBELET_CONFIGS, KUBELET_FLAGS, MANIFESTS};
 
-const KUBERNETES: &str = "/etc/kubernetes";
+const KUBECONFIG_FOLDER: &str = "/etc/kubernetes";
 /// Folders in which everything is kubeadm's business.
-const FOLDERS: [&str; 3] = [MANIFESTS, "/etc/kubernetes/pki", "/etc/kubernetes/pki/etcd"];
+const KUBEADM_FOLDERS: [&str; 3] = [MANIFESTS, "/etc/kubernetes/pki", "/etc/kubernetes/pki/etcd"];
 /// The volume of etcd's manifest that holds the data.
 const ETCD_VOLUME: &str = "etcd-data";
 
-/// Reads them all, by path. `since`: when kubeadm was started.
-pub(super) fn read_all(since: Timestamp) -> Result<BTreeMap<String, File>, InspectError> {
-    let mut paths: Vec<String> = list(KUBERNETES)?
-        .into_iter()
-        .filter(|path| extension(path) == "conf")
-        .collect();
-    for folder in FOLDERS {
-        paths.push(folder.to_owned());
-        paths.extend(list(folder)?);
-    }
-    paths.extend(
-        KUBELET_CONFIGS
-            .into_iter()
-            .chain([KUBELET_FLAGS])
-            .map(str::to_owned),
-    );
-
+/// Reads all that exist, by path.
+pub(super) fn read_kubeadm_files(
+    kubeadm_start: Timestamp,
+) -> Result<BTreeMap<String, File>, InspectError> {
     let mut files = BTreeMap::new();
-    for path in paths {
-        files.extend(read(&path, since)?.map(|file| (path, file)));
+    for path in list_kubeadm_paths()? {
+        if let Some(file) = read_entry(&path, kubeadm_start)? {
+            files.insert(path, file);
+        }
     }
-    if let Some(path) = etcd_data_folder(&files) {
-        files.extend(read(&path, since)?.map(|folder| (path, folder)));
+
+    if let Some(path) = etcd_data_folder(&files)
+        && let Some(folder) = read_entry(&path, kubeadm_start)?
+    {
+        files.insert(path, folder);
     }
     Ok(files)
 }
 
+fn list_kubeadm_paths() -> Result<Vec<String>, InspectError> {
+    let mut paths = list_folder(KUBECONFIG_FOLDER)?;
+    paths.retain(|path| extension(path) == "conf");
+
+    for folder in KUBEADM_FOLDERS {
+        paths.push(folder.to_owned());
+        paths.extend(list_folder(folder)?);
+    }
+
+    paths.extend(KUBELET_CONFIGS.map(str::to_owned));
+    paths.push(KUBELET_FLAGS.to_owned());
+    Ok(paths)
+}
+
 /// Reads a file or a folder; `None` if it does not exist.
-pub(super) fn read(path: &str, since: Timestamp) -> Result<Option<File>, InspectError> {
+pub(super) fn read_entry(
+    path: &str,
+    kubeadm_start: Timestamp,
+) -> Result<Option<File>, InspectError> {
     let metadata = match fs::metadata(path) {
-        Err(e) if e.kind() == ErrorKind::NotFound => return Ok(None),
-        other => other.map_err(InspectError::reading(path))?,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        result => result.map_err(InspectError::reading(path))?,
     };
     let written = written_at(&metadata);
+
     let content = if metadata.is_dir() {
         Content::Folder
     } else {
         let bytes = fs::read(path).map_err(InspectError::reading(path))?;
-        parse(path, &bytes, written).unwrap_or_else(|error| Content::Invalid(first_line(&error)))
+        parse_content(path, &bytes, written)
+            .unwrap_or_else(|error| Content::Invalid(first_line(&error)))
     };
-    let owner = format!("{}:{}", metadata.uid(), metadata.gid());
+
     Ok(Some(File {
         mode: metadata.mode() & 0o7777,
-        owner,
-        is_new: written >= since,
+        owner: format!("{}:{}", metadata.uid(), metadata.gid()),
+        is_new: written >= kubeadm_start,
         content,
     }))
 }
 
 /// The paths of the entries of a folder; none if it does not exist.
-fn list(folder: &str) -> Result<Vec<String>, InspectError> {
+fn list_folder(folder: &str) -> Result<Vec<String>, InspectError> {
     let entries = match fs::read_dir(folder) {
-        Err(e) if e.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-        other => other.map_err(InspectError::reading(folder))?,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        result => result.map_err(InspectError::reading(folder))?,
     };
     entries
         .map(|entry| Ok(entry?.path().to_string_lossy().into_owned()))
@@ -90,27 +102,26 @@ fn written_at(metadata: &Metadata) -> Timestamp {
         .unwrap_or_default()
 }
 
-fn parse(path: &str, bytes: &[u8], written: Timestamp) -> Result<Content, InspectError> {
+fn parse_content(path: &str, bytes: &[u8], written: Timestamp) -> Result<Content, InspectError> {
     let text = String::from_utf8_lossy(bytes);
+    if path == KUBELET_FLAGS {
+        return Ok(Content::Document(parse_kubelet_flags(&text)));
+    }
+
     Ok(match extension(path) {
-        _ if path == KUBELET_FLAGS => Content::Document(kubelet_flags(&text)),
         "yaml" => Content::Document(serde_saphyr::from_str(&text)?),
         "conf" => Content::Kubeconfig(Box::new(kubeconfig::parse(&text, written)?)),
-        "crt" => Content::Certificates(certificate::parse_all(bytes, written)?),
-        "key" => Content::PrivateKey(certificate::private_key(bytes)?),
-        "pub" => Content::PublicKey(certificate::public_key(bytes)?),
+        "crt" => Content::Certificates(parse_certificates(bytes, written)?),
+        "key" => Content::PrivateKey(fingerprint_private_key(bytes)?),
+        "pub" => Content::PublicKey(fingerprint_public_key(bytes)?),
         _ => Content::Other,
     })
 }
 
 /// The YAML parser quotes the text after its first line, and a kubeconfig holds a key.
 fn first_line(error: &InspectError) -> String {
-    error
-        .to_string()
-        .lines()
-        .next()
-        .unwrap_or_default()
-        .to_owned()
+    let message = error.to_string();
+    message.lines().next().unwrap_or_default().to_owned()
 }
 
 fn extension(path: &str) -> &str {
@@ -121,22 +132,26 @@ fn extension(path: &str) -> &str {
 }
 
 /// The flags in `KUBELET_KUBEADM_ARGS="--a=1 --b=2"`.
-fn kubelet_flags(text: &str) -> Value {
-    let flags = text
-        .split_once('=')
-        .map_or("", |(_, flags)| flags.trim().trim_matches('"'));
-    json!({"command": flags.split_whitespace().collect::<Vec<_>>()})
+fn parse_kubelet_flags(text: &str) -> Value {
+    let (_variable, value) = text.split_once('=').unwrap_or_default();
+    let flags: Vec<&str> = value.trim().trim_matches('"').split_whitespace().collect();
+    json!({"command": flags})
+}
+
+/// The manifest of a static pod, if it exists and is valid.
+pub(super) fn manifest<'a>(files: &'a BTreeMap<String, File>, pod: &str) -> Option<&'a Value> {
+    match &files.get(&format!("{MANIFESTS}/{pod}.yaml"))?.content {
+        Content::Document(manifest) => Some(manifest),
+        _ => None,
+    }
 }
 
 fn etcd_data_folder(files: &BTreeMap<String, File>) -> Option<String> {
-    let Content::Document(manifest) = &files.get(&format!("{MANIFESTS}/etcd.yaml"))?.content else {
-        return None;
-    };
-    let volume = manifest["spec"]["volumes"]
-        .as_array()?
+    let volumes = manifest(files, "etcd")?["spec"]["volumes"].as_array()?;
+    let data_volume = volumes
         .iter()
         .find(|volume| volume["name"] == ETCD_VOLUME)?;
-    volume["hostPath"]["path"].as_str().map(str::to_owned)
+    data_volume["hostPath"]["path"].as_str().map(str::to_owned)
 }
 
 #[cfg(test)]
@@ -148,34 +163,31 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         for name in ["admin.conf", "etcd.yaml", "ca.crt", "ca.key", "sa.pub"] {
             let path = dir.path().join(name).display().to_string();
-            assert_eq!(read(&path, Timestamp::MIN).expect("no error"), None);
+            assert_eq!(read_entry(&path, Timestamp::MIN).expect("no error"), None);
 
             fs::write(&path, "key: [SECRET\n- }").expect("written");
-            let file = read(&path, Timestamp::MIN)
+            let file = read_entry(&path, Timestamp::MIN)
                 .expect("no error")
                 .expect("a file");
             assert!(
-                matches!(&file.content, Content::Invalid(why) if !why.contains("SECRET")),
+                matches!(&file.content, Content::Invalid(reason) if !reason.contains("SECRET")),
                 "{name}: {file:?}"
             );
-            assert!(
-                file.is_new
-                    && !read(&path, Timestamp::MAX)
-                        .expect("no error")
-                        .expect("a file")
-                        .is_new
-            );
+            assert!(file.is_new);
+
+            let before_kubeadm = read_entry(&path, Timestamp::MAX).expect("no error");
+            assert!(!before_kubeadm.expect("a file").is_new);
         }
     }
 
     #[test]
     fn the_flags_of_the_kubelet_are_a_command() {
         assert_eq!(
-            kubelet_flags("KUBELET_KUBEADM_ARGS=\"--a=1 --b=c=d\"\n"),
+            parse_kubelet_flags("KUBELET_KUBEADM_ARGS=\"--a=1 --b=c=d\"\n"),
             json!({"command": ["--a=1", "--b=c=d"]})
         );
         assert_eq!(
-            kubelet_flags("KUBELET_KUBEADM_ARGS=\"\"\n"),
+            parse_kubelet_flags("KUBELET_KUBEADM_ARGS=\"\"\n"),
             json!({"command": []})
         );
     }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use tokio::process::Command;
 
 use super::InspectError;
-use super::api_objects::taints;
+use super::api_objects::describe_taints;
 use crate::event::inspection::{NodeSettings, Patch, PatchKind};
 use crate::sys::wait::timeout;
 
@@ -26,24 +26,17 @@ pub(super) struct NodeConfig {
 
 impl NodeConfig {
     pub(super) fn read(path: &str) -> Result<Self, InspectError> {
-        Self::parse(&fs::read_to_string(path).map_err(InspectError::reading(path))?)
+        let text = fs::read_to_string(path).map_err(InspectError::reading(path))?;
+        Self::parse(&text)
     }
 
     fn parse(text: &str) -> Result<Self, InspectError> {
         let documents: Vec<Value> = serde_saphyr::from_multiple(text)?;
-        let of_kind = |kind: &str| {
-            documents
-                .iter()
-                .find(|document| document["kind"] == kind)
-                .cloned()
-        };
-        let node = of_kind("JoinConfiguration").or_else(|| of_kind("InitConfiguration"));
-        Ok(Self {
-            node: node.ok_or_else(|| {
-                InspectError::Missing("the node's part of kubeadm's configuration".into())
-            })?,
-            cluster: of_kind("ClusterConfiguration").unwrap_or_default(),
-        })
+        let node = find_document(&documents, "JoinConfiguration")
+            .or_else(|| find_document(&documents, "InitConfiguration"))
+            .ok_or_else(|| InspectError::missing("the node's part of kubeadm's configuration"))?;
+        let cluster = find_document(&documents, "ClusterConfiguration").unwrap_or_default();
+        Ok(Self { node, cluster })
     }
 
     /// The name of the Node object, chosen as kubeadm does it.
@@ -51,32 +44,36 @@ impl NodeConfig {
         let name = self
             .kubelet_args()
             .remove("hostname-override")
-            .or_else(|| text(&self.node["nodeRegistration"]["name"]));
-        name.filter(|name| !name.is_empty())
-            .map(|name| name.to_lowercase())
+            .or_else(|| as_string(&self.node["nodeRegistration"]["name"]))?;
+        if name.is_empty() {
+            return None;
+        }
+        Some(name.to_lowercase())
     }
 
     pub(super) fn settings(&self) -> NodeSettings {
         let registration = &self.node["nodeRegistration"];
         // a `JoinConfiguration` has the endpoint one level deeper
         let endpoint = &self.node.get("controlPlane").unwrap_or(&self.node)["localAPIEndpoint"];
-        let timeout = &self.node["timeouts"]["controlPlaneComponentHealthCheck"];
+        let taints = registration
+            .get("taints")
+            .filter(|taints| taints.is_array());
+        let skipped_phases = self.node["skipPhases"].as_array().into_iter().flatten();
+
         NodeSettings {
-            advertise_address: text(&endpoint["advertiseAddress"]),
-            cri_socket: text(&registration["criSocket"]),
-            taints: registration["taints"]
-                .is_array()
-                .then(|| taints(&registration["taints"])),
+            advertise_address: as_string(&endpoint["advertiseAddress"]),
+            cri_socket: as_string(&registration["criSocket"]),
+            taints: taints.map(describe_taints),
             kubelet_args: self.kubelet_args(),
-            skipped_phases: self.node["skipPhases"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .filter_map(text)
-                .collect(),
-            health_check_timeout: text(timeout)
-                .or_else(|| text(&self.cluster["apiServer"]["timeoutForControlPlane"])),
+            skipped_phases: skipped_phases.filter_map(as_string).collect(),
+            health_check_timeout: self.health_check_timeout(),
         }
+    }
+
+    /// It is a setting of the node in v1beta4, and of the cluster in v1beta3.
+    fn health_check_timeout(&self) -> Option<String> {
+        as_string(&self.node["timeouts"]["controlPlaneComponentHealthCheck"])
+            .or_else(|| as_string(&self.cluster["apiServer"]["timeoutForControlPlane"]))
     }
 
     /// They are a map in v1beta3, and a list in v1beta4.
@@ -84,11 +81,11 @@ impl NodeConfig {
         match &self.node["nodeRegistration"]["kubeletExtraArgs"] {
             Value::Object(args) => args
                 .iter()
-                .filter_map(|(name, value)| Some((name.clone(), text(value)?)))
+                .filter_map(|(name, value)| Some((name.clone(), as_string(value)?)))
                 .collect(),
             Value::Array(args) => args
                 .iter()
-                .filter_map(|arg| text(&arg["name"]).zip(text(&arg["value"])))
+                .filter_map(|arg| Some((as_string(&arg["name"])?, as_string(&arg["value"])?)))
                 .collect(),
             _ => BTreeMap::new(),
         }
@@ -99,49 +96,56 @@ impl NodeConfig {
         let Some(folder) = self.node["patches"]["directory"].as_str() else {
             return Ok(Vec::new());
         };
+
         let mut patches = Vec::new();
         for entry in fs::read_dir(folder).map_err(InspectError::reading(folder))? {
             patches.extend(read_patches(&entry?.path())?);
         }
-        patches.sort_by(|a, b| a.file.cmp(&b.file));
+        patches.sort_by(|left, right| left.file.cmp(&right.file));
         Ok(patches)
     }
 }
 
-/// The documents of a file whose name is `TARGET[SUFFIX][+KIND].json` or `.yaml`. kubeadm skips other files.
+fn find_document(documents: &[Value], kind: &str) -> Option<Value> {
+    documents
+        .iter()
+        .find(|document| document["kind"] == kind)
+        .cloned()
+}
+
+/// The documents of a file; none if kubeadm skips the file.
 fn read_patches(path: &Path) -> Result<Vec<Patch>, InspectError> {
-    let file = path
-        .file_name()
-        .unwrap_or_default()
-        .to_string_lossy()
-        .into_owned();
-    let Some(stem) = file
-        .strip_suffix(".yaml")
-        .or_else(|| file.strip_suffix(".json"))
-        .filter(|_| path.is_file())
-    else {
+    let file_name = path.file_name().unwrap_or_default().to_string_lossy();
+    let Some(kind) = patch_kind(&file_name) else {
         return Ok(Vec::new());
     };
-    let kind = match stem.rsplit_once('+') {
+    if !path.is_file() {
+        return Ok(Vec::new());
+    }
+
+    let text = fs::read_to_string(path).map_err(InspectError::reading(path))?;
+    let bodies: Vec<Value> = serde_saphyr::from_multiple(&text)?;
+    let patches = bodies.into_iter().map(|body| Patch {
+        file: file_name.to_string(),
+        kind,
+        body,
+    });
+    Ok(patches.collect())
+}
+
+/// `None` unless the name is `TARGET[SUFFIX][+KIND].json` or `.yaml`.
+fn patch_kind(file_name: &str) -> Option<PatchKind> {
+    let stem = file_name
+        .strip_suffix(".yaml")
+        .or_else(|| file_name.strip_suffix(".json"))?;
+    Some(match stem.rsplit_once('+') {
         Some((_, "json")) => PatchKind::Json,
         Some((_, "merge")) => PatchKind::Merge,
         _ => PatchKind::Strategic,
-    };
-
-    let bodies: Vec<Value> = serde_saphyr::from_multiple(
-        &fs::read_to_string(path).map_err(InspectError::reading(path))?,
-    )?;
-    Ok(bodies
-        .into_iter()
-        .map(|body| Patch {
-            file: file.clone(),
-            kind,
-            body,
-        })
-        .collect())
+    })
 }
 
-/// The version of the kubeadm that is on the node now, which an upgrade or the workflow may have replaced.
+/// The version of the kubeadm that is on the node at this moment, which an upgrade or the workflow may have replaced.
 pub(super) async fn kubeadm_version() -> Option<String> {
     let mut command = Command::new("kubeadm");
     // the agent's own input carries the host's requests
@@ -149,17 +153,17 @@ pub(super) async fn kubeadm_version() -> Option<String> {
         .args(["version", "--output", "short"])
         .stdin(Stdio::null())
         .kill_on_drop(true);
-    let output = timeout(VERSION_TIMEOUT, command.output())
-        .await
-        .ok()?
-        .ok()?;
+    let Ok(Ok(output)) = timeout(VERSION_TIMEOUT, command.output()).await else {
+        return None;
+    };
+
     String::from_utf8_lossy(&output.stdout)
         .lines()
         .find(|line| line.starts_with('v'))
         .map(str::to_owned)
 }
 
-fn text(value: &Value) -> Option<String> {
+fn as_string(value: &Value) -> Option<String> {
     value.as_str().map(str::to_owned)
 }
 
@@ -179,13 +183,10 @@ apiServer: {timeoutForControlPlane: 9m}";
 controlPlane: {localAPIEndpoint: {advertiseAddress: 10.0.0.2}}
 nodeRegistration: {name: second, kubeletExtraArgs: [{name: hostname-override, value: other}]}
 skipPhases: [control-plane-join/mark-control-plane]";
-        let [init, join] =
-            [init, join].map(|text| NodeConfig::parse(text).expect("a configuration"));
+        let init = NodeConfig::parse(init).expect("a configuration");
+        let join = NodeConfig::parse(join).expect("a configuration");
 
-        assert_eq!(
-            [init.name(), join.name()],
-            [Some("first".into()), Some("other".into())]
-        );
+        assert_eq!(init.name().as_deref(), Some("first"));
         let expected = NodeSettings {
             advertise_address: Some("10.0.0.1".into()),
             taints: Some([].into()),
@@ -194,16 +195,12 @@ skipPhases: [control-plane-join/mark-control-plane]";
             ..NodeSettings::default()
         };
         assert_eq!(init.settings(), expected);
-        let NodeSettings {
-            advertise_address,
-            taints,
-            skipped_phases,
-            ..
-        } = join.settings();
-        assert_eq!(
-            (advertise_address.as_deref(), taints, skipped_phases.len()),
-            (Some("10.0.0.2"), None, 1)
-        );
+
+        assert_eq!(join.name().as_deref(), Some("other"));
+        let settings = join.settings();
+        assert_eq!(settings.advertise_address.as_deref(), Some("10.0.0.2"));
+        assert_eq!(settings.taints, None);
+        assert_eq!(settings.skipped_phases.len(), 1);
     }
 
     #[test]

@@ -7,7 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::{InspectError, certificate};
+use super::InspectError;
+use super::certificate::parse_certificates;
 use crate::event::inspection::{Certificate, Kubeconfig};
 
 /// The settings that every kubeconfig of kubeadm has, each as a file or, with `-data`, inline.
@@ -21,65 +22,57 @@ const USUAL_SETTINGS: [&str; 4] = [
 /// Reads the cluster and the user of the current context. `written`: when the file was written.
 pub(super) fn parse(text: &str, written: Timestamp) -> Result<Kubeconfig, InspectError> {
     let file: Value = serde_saphyr::from_str(text)?;
-    let context = entry(&file, "context", &file["current-context"])?;
-    let cluster = entry(&file, "cluster", &context["cluster"])?;
-    let user = entry(&file, "user", &context["user"])?;
+    let context = find_entry(&file, "context", &file["current-context"])?;
+    let cluster = find_entry(&file, "cluster", &context["cluster"])?;
+    let user = find_entry(&file, "user", &context["user"])?;
 
-    let authorities = certificates(cluster, "certificate-authority", written)?;
+    let authorities = read_certificates(cluster, "certificate-authority", written)?;
+    let client_chain = read_certificates(user, "client-certificate", written)?;
+    let mut other_settings = unusual_settings(cluster);
+    other_settings.extend(unusual_settings(user));
+
     Ok(Kubeconfig {
         server: cluster["server"].as_str().unwrap_or_default().to_owned(),
         authorities: authorities
             .into_iter()
             .map(|authority| authority.public_key)
             .collect(),
-        client: certificates(user, "client-certificate", written)?
-            .into_iter()
-            .next(),
-        other_settings: unusual_settings(cluster)
-            .union(&unusual_settings(user))
-            .cloned()
-            .collect(),
+        client: client_chain.into_iter().next(),
+        other_settings,
     })
 }
 
 /// The context, cluster or user with this name.
-fn entry<'a>(file: &'a Value, kind: &str, name: &Value) -> Result<&'a Value, InspectError> {
-    let named = file[format!("{kind}s")]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .find(|entry| entry["name"] == *name);
-    named
-        .map(|entry| &entry[kind])
-        .ok_or_else(|| InspectError::Missing(format!("the {kind} {name}")))
+fn find_entry<'a>(file: &'a Value, kind: &str, name: &Value) -> Result<&'a Value, InspectError> {
+    let mut entries = file[format!("{kind}s")].as_array().into_iter().flatten();
+    match entries.find(|entry| entry["name"] == *name) {
+        Some(entry) => Ok(&entry[kind]),
+        None => Err(InspectError::missing(format!("the {kind} {name}"))),
+    }
 }
 
 /// The certificates of a setting, inline or in the file that it names.
-fn certificates(
+fn read_certificates(
     entry: &Value,
     setting: &str,
     written: Timestamp,
 ) -> Result<Vec<Certificate>, InspectError> {
-    let pem = match (
-        entry[format!("{setting}-data")].as_str(),
-        entry[setting].as_str(),
-    ) {
-        (Some(data), _) => STANDARD
-            .decode(data)
-            .map_err(|e| InspectError::Pem(e.to_string()))?,
-        (None, Some(path)) => std::fs::read(path).map_err(InspectError::reading(path))?,
-        (None, None) => return Ok(Vec::new()),
+    let pem = if let Some(data) = entry[format!("{setting}-data")].as_str() {
+        STANDARD.decode(data).map_err(InspectError::invalid_pem)?
+    } else if let Some(path) = entry[setting].as_str() {
+        std::fs::read(path).map_err(InspectError::reading(path))?
+    } else {
+        return Ok(Vec::new());
     };
-    certificate::parse_all(&pem, written)
+    parse_certificates(&pem, written)
 }
 
 fn unusual_settings(entry: &Value) -> BTreeSet<String> {
-    let names = entry
-        .as_object()
-        .into_iter()
-        .flatten()
-        .map(|(name, _)| name);
-    names
+    let Some(settings) = entry.as_object() else {
+        return BTreeSet::new();
+    };
+    settings
+        .keys()
         .filter(|name| !USUAL_SETTINGS.contains(&name.trim_end_matches("-data")))
         .cloned()
         .collect()
@@ -101,14 +94,10 @@ clusters:
 users: [{{name: a, user: {{token: SECRET}}}}]"
         );
         let kubeconfig = parse(&text, Timestamp::UNIX_EPOCH).expect("a kubeconfig");
-        assert_eq!(
-            (
-                kubeconfig.server.as_str(),
-                kubeconfig.authorities.len(),
-                &kubeconfig.client
-            ),
-            ("https://b", 1, &None)
-        );
+
+        assert_eq!(kubeconfig.server, "https://b");
+        assert_eq!(kubeconfig.authorities.len(), 1);
+        assert_eq!(kubeconfig.client, None);
         assert_eq!(
             kubeconfig.other_settings,
             ["insecure-skip-tls-verify".to_owned(), "token".to_owned()].into()

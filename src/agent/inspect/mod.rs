@@ -12,9 +12,9 @@ mod kubeconfig;
 mod node;
 mod retry;
 
-pub(super) use advertised::reach;
+pub(super) use advertised::reach_neighbour;
+pub(super) use error::InspectError;
 pub use node::InspectOptions;
-pub(super) use node::inspect;
+pub(super) use node::inspect_node;
 
-use error::InspectError;
 use retry::retry;

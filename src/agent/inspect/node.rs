@@ -11,7 +11,7 @@ use super::api_objects::ApiServer;
 use super::etcd_process::EtcdProcess;
 use super::inputs::{NodeConfig, kubeadm_version};
 use super::{InspectError, advertised, files, retry};
-use crate::agent::etcd::{Client, Credentials, EtcdAccess};
+use crate::agent::etcd::{Credentials, EtcdAccess, EtcdClient};
 use crate::event::inspection::{File, KubeadmInputs, Probes};
 use crate::event::{Collected, Inspection, NotCollected};
 
@@ -25,11 +25,12 @@ const PROBE_KEY: &str = "joinder/probe";
 pub struct InspectOptions {
     /// The node's host name, which is its name unless the configuration gives another.
     pub host_name: String,
-    /// Its address.
     pub address: Ipv4Addr,
     /// The file with the configuration that kubeadm was given.
     pub config: String,
     /// When kubeadm was started.
+    #[serde(rename = "since")]
+    // RENAME: kubeadm_start
     pub since: Timestamp,
     /// Its etcd member; `None` with an external etcd.
     pub etcd: Option<EtcdAccess>,
@@ -40,29 +41,31 @@ pub struct InspectOptions {
 }
 
 /// Inspects this node. The other control planes are not asked here.
-pub(in crate::agent) async fn inspect(
+pub(in crate::agent) async fn inspect_node(
     options: &InspectOptions,
 ) -> Result<Inspection, InspectError> {
     let config = NodeConfig::read(&options.config)?;
     let name = config.name().unwrap_or_else(|| options.host_name.clone());
-    let files = files::read_all(options.since)?;
+    let files = files::read_kubeadm_files(options.since)?;
 
-    let api_server = ApiServer::at(options.address);
+    let api_server = ApiServer::new(options.address);
+    let cluster = retry(options.retry_for, || {
+        api_server.read_stored_config("kubeadm-config", "ClusterConfiguration")
+    });
+    let kubelet = retry(options.retry_for, || {
+        api_server.read_stored_config("kubelet-config", "kubelet")
+    });
+    let node_object = retry(options.retry_for, || api_server.read_node_object(&name));
+    let etcd_storage =
+        retry_with_etcd(options, |_| async { EtcdProcess::find()?.locate_storage() });
+    let probes = run_probes(options, &api_server, &files);
     let (version, cluster, kubelet, node_object, etcd_storage, probes) = tokio::join!(
         kubeadm_version(),
-        retry(options.retry_for, || api_server
-            .stored_config("kubeadm-config", "ClusterConfiguration")),
-        retry(options.retry_for, || api_server
-            .stored_config("kubelet-config", "kubelet")),
-        retry(options.retry_for, || api_server.node_object(&name)),
-        with_etcd(options, |_| async { EtcdProcess::find()?.storage() }),
-        async {
-            if options.probes {
-                Some(probe(options, &api_server, &files).await)
-            } else {
-                None
-            }
-        },
+        cluster,
+        kubelet,
+        node_object,
+        etcd_storage,
+        probes
     );
 
     let inputs = KubeadmInputs {
@@ -83,45 +86,45 @@ pub(in crate::agent) async fn inspect(
     })
 }
 
-async fn probe(
+/// `None` if the options ask only to read.
+async fn run_probes(
     options: &InspectOptions,
     api_server: &ApiServer,
     files: &BTreeMap<String, File>,
-) -> Probes {
-    let (listeners, etcd_write, api_write, member_urls) = tokio::join!(
-        with_etcd(options, |_| async {
-            EtcdProcess::find()?.ask_anonymously().await
-        }),
-        with_etcd(options, |etcd| async move {
-            Ok(connect(etcd)
-                .await?
-                .put(PROBE_KEY, options.host_name.as_str())
-                .await
-                .map(drop)?)
-        }),
-        retry(options.retry_for, || api_server.write(&options.host_name)),
-        with_etcd(options, |etcd| async move {
-            Ok(connect(etcd).await?.own_urls().await?)
-        }),
-    );
+) -> Option<Probes> {
+    if !options.probes {
+        return None;
+    }
 
+    let listeners = retry_with_etcd(options, |_| async {
+        EtcdProcess::find()?.probe_listeners().await
+    });
+    let etcd_write = retry_with_etcd(options, |etcd| write_to_etcd(etcd, &options.host_name));
+    let api_write = retry(options.retry_for, || {
+        api_server.write_probe(&options.host_name)
+    });
+    let member_urls = retry_with_etcd(options, read_member_urls);
+    let (listeners, etcd_write, api_write, member_urls) =
+        tokio::join!(listeners, etcd_write, api_write, member_urls);
+
+    // with an external etcd, the manifests still have URLs
     let member_urls = if options.etcd.is_some() {
         member_urls
     } else {
         Ok(Vec::new())
     };
-    let advertised = member_urls.map(|of_member| advertised::urls(of_member, files));
-    Probes {
+    let advertised = member_urls.map(|urls| advertised::collect_urls(urls, files));
+    Some(Probes {
         listeners,
         etcd_write,
         api_write,
         advertised,
         neighbours: BTreeMap::new(),
-    }
+    })
 }
 
 /// Repeats something that needs the node's etcd member, if it has one.
-async fn with_etcd<'a, T, F>(
+async fn retry_with_etcd<'a, T, F>(
     options: &'a InspectOptions,
     attempt: impl Fn(&'a EtcdAccess) -> F,
 ) -> Collected<T>
@@ -135,7 +138,18 @@ where
     retry(options.retry_for, || attempt(etcd)).await
 }
 
-async fn connect(etcd: &EtcdAccess) -> Result<Client, InspectError> {
-    let credentials = Credentials::of(etcd).map_err(InspectError::Pem)?;
-    Ok(Client::new(&etcd.address, &credentials, ETCD_TIMEOUT).await?)
+async fn write_to_etcd(etcd: &EtcdAccess, value: &str) -> Result<(), InspectError> {
+    let client = connect_to_etcd(etcd).await?;
+    client.put(PROBE_KEY, value).await?;
+    Ok(())
+}
+
+async fn read_member_urls(etcd: &EtcdAccess) -> Result<Vec<String>, InspectError> {
+    let client = connect_to_etcd(etcd).await?;
+    Ok(client.advertised_urls().await?)
+}
+
+async fn connect_to_etcd(etcd: &EtcdAccess) -> Result<EtcdClient, InspectError> {
+    let credentials = Credentials::load(etcd).map_err(InspectError::invalid_pem)?;
+    Ok(EtcdClient::new(&etcd.address, &credentials, ETCD_TIMEOUT).await?)
 }

@@ -2,76 +2,96 @@
 
 use serde_json::{Value, json};
 
-use super::config::Ended;
-use crate::agent::http_client;
-use crate::agent::http_client::{ADMIN_CONF, Unanswered};
+use super::outcome::CallOutcome;
+use crate::agent::http_client::{ApiClient, Method};
 
-/// The path of `ConfigMap`s.
-const NAMESPACE: &str = "/api/v1/namespaces/kube-system/configmaps/";
+const CONFIG_MAPS_PATH: &str = "/api/v1/namespaces/kube-system/configmaps";
+const CLIENT: ApiClient<'static> = ApiClient::admin(None);
 
-/// A `ConfigMap`.
-pub(super) struct Api {
-    path: String,
+/// A `ConfigMap` that holds one number.
+pub(super) struct ConfigMapRegister {
     name: String,
 }
 
-impl Api {
-    pub(super) fn new(config_map: &str) -> Self {
+impl ConfigMapRegister {
+    pub(super) fn new(name: &str) -> Self {
         Self {
-            path: format!("{NAMESPACE}{config_map}"),
-            name: config_map.to_owned(),
+            name: name.to_owned(),
         }
     }
 
-    /// Sets the number; creates the `ConfigMap` if it does not exist.
-    pub(super) async fn set(&self, value: u64) -> Ended {
-        let body = json!({
-            "apiVersion": "v1", "kind": "ConfigMap",
+    /// Creates the `ConfigMap` if it does not exist.
+    pub(super) async fn write(&self, number: u64) -> CallOutcome {
+        let object = json!({
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
             "metadata": {"name": self.name, "namespace": "kube-system"},
-            "data": {"number": value.to_string()},
+            "data": {"number": number.to_string()},
         });
-        let path = format!("{}?fieldManager=joinder&force=true", self.path);
-        match http_client::ask(ADMIN_CONF, None, &path, Some(body.to_string())).await {
-            Ok((200 | 201, body)) => Ended::ok(None, number(&body).1),
+        let path = format!("{}?fieldManager=joinder&force=true", self.path());
+
+        let response = match CLIENT
+            .request(Method::Apply(object.to_string()), &path)
+            .await
+        {
+            Ok(response) => response,
+            Err(error) if error.may_have_been_sent() => return CallOutcome::unknown(error),
+            Err(error) => return CallOutcome::failed(error),
+        };
+        match response.status {
+            200 | 201 => CallOutcome::succeeded(None, StoredNumber::parse(&response.body).revision),
             // a 4xx was refused before anything was done; a 5xx may come after the write
-            Ok((status @ 400..500, body)) => Ended::failed(answer(status, &body)),
-            Ok((status, body)) => Ended::unknown(answer(status, &body)),
-            Err(Unanswered { sent: true, why }) => Ended::unknown(why),
-            Err(Unanswered { sent: false, why }) => Ended::failed(why),
+            status @ 400..500 => CallOutcome::failed(describe_error(status, &response.body)),
+            status => CallOutcome::unknown(describe_error(status, &response.body)),
         }
     }
 
-    pub(super) async fn get(&self) -> Ended {
-        match http_client::ask(ADMIN_CONF, None, &self.path, None).await {
-            Ok((200, body)) => {
-                let (value, revision) = number(&body);
-                Ended::ok(value, revision)
+    pub(super) async fn read(&self) -> CallOutcome {
+        let response = match CLIENT.request(Method::Get, &self.path()).await {
+            Ok(response) => response,
+            Err(error) => return CallOutcome::failed(error),
+        };
+
+        match response.status {
+            200 => {
+                let stored = StoredNumber::parse(&response.body);
+                CallOutcome::succeeded(stored.value, stored.revision)
             }
-            Ok((404, _)) => Ended::ok(None, 0),
-            Ok((status, body)) => Ended::failed(answer(status, &body)),
-            Err(Unanswered { why, .. }) => Ended::failed(why),
+            404 => CallOutcome::succeeded(None, 0),
+            status => CallOutcome::failed(describe_error(status, &response.body)),
         }
+    }
+
+    fn path(&self) -> String {
+        format!("{CONFIG_MAPS_PATH}/{}", self.name)
     }
 }
 
 /// The number in a `ConfigMap`, and the revision of its last change.
-fn number(body: &str) -> (Option<u64>, u64) {
-    let object: Value = serde_json::from_str(body).unwrap_or_default();
-    let text = |value: &Value| value.as_str().and_then(|text| text.parse().ok());
-    (
-        text(&object["data"]["number"]),
-        text(&object["metadata"]["resourceVersion"]).unwrap_or(0),
-    )
+struct StoredNumber {
+    value: Option<u64>,
+    revision: u64,
 }
 
-fn answer(status: u16, body: &str) -> String {
+impl StoredNumber {
+    fn parse(body: &str) -> Self {
+        let object: Value = serde_json::from_str(body).unwrap_or_default();
+        Self {
+            value: parse_quoted_number(&object["data"]["number"]),
+            revision: parse_quoted_number(&object["metadata"]["resourceVersion"]).unwrap_or(0),
+        }
+    }
+}
+
+fn parse_quoted_number(value: &Value) -> Option<u64> {
+    value.as_str()?.parse().ok()
+}
+
+/// The status, and the API server's message if there is one.
+fn describe_error(status: u16, body: &str) -> String {
     let object: Value = serde_json::from_str(body).unwrap_or_default();
-    format!(
-        "{status} {}",
-        object["message"].as_str().unwrap_or_default()
-    )
-    .trim_end()
-    .to_owned()
+    let message = object["message"].as_str().unwrap_or_default();
+    format!("{status} {message}").trim_end().to_owned()
 }
 
 #[cfg(test)]
@@ -81,12 +101,19 @@ mod tests {
     #[test]
     fn the_number_and_its_revision_are_read() {
         let body = r#"{"metadata": {"resourceVersion": "712"}, "data": {"number": "31"}}"#;
-        assert_eq!(number(body), (Some(31), 712));
-        assert_eq!(number("{}"), (None, 0));
+        let stored = StoredNumber::parse(body);
+        assert_eq!((stored.value, stored.revision), (Some(31), 712));
+
+        let empty = StoredNumber::parse("{}");
+        assert_eq!((empty.value, empty.revision), (None, 0));
+    }
+
+    #[test]
+    fn an_error_has_its_status_and_message() {
         assert_eq!(
-            answer(503, r#"{"message": "etcdserver: no leader"}"#),
+            describe_error(503, r#"{"message": "etcdserver: no leader"}"#),
             "503 etcdserver: no leader"
         );
-        assert_eq!(answer(502, "<html>"), "502");
+        assert_eq!(describe_error(502, "<html>"), "502");
     }
 }

@@ -5,116 +5,124 @@ use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 
-use super::config::Ended;
-use super::etcd::Etcd;
-use crate::agent::etcd::EtcdAccess;
+use super::etcd::{MemberConnection, MemberError};
+use crate::agent::etcd::{EtcdAccess, EtcdClient, EtcdError};
 use crate::event::write_ids::{REGISTERS, register};
 use crate::event::{ClientCall, Kept, Op};
 use crate::sys::clock::Stamp;
 
-/// The largest value; etcd takes requests of up to 1.5 MiB.
-const VALUE: u64 = 1 << 20;
-/// Values written in parallel.
-const AT_ONCE: usize = 4;
-/// Attempts for one value: a member under load may pause.
-const TRIES: u32 = 5;
-const PAUSE: Duration = Duration::from_millis(500);
+/// etcd takes requests of up to 1.5 MiB.
+const MAX_VALUE_BYTES: u64 = 1 << 20;
+const PARALLEL_WRITES: usize = 4;
+/// A member under load may pause.
+const PUT_ATTEMPTS: u32 = 5;
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Writes this many bytes below `prefix`, in values of at most 1 MiB.
 pub(in crate::agent) async fn preload(
     access: &EtcdAccess,
     prefix: &str,
-    bytes: u64,
-) -> Result<(), String> {
-    let (client, _) = Etcd::new(access, prefix).client().await?;
-    let put = |n: u64| {
-        let (client, key) = (client.clone(), format!("{prefix}{n}"));
-        async move {
-            let value = vec![b'.'; usize::try_from(VALUE.min(bytes - n * VALUE)).unwrap_or(0)];
-            let mut tried = client.put(&key, value.clone()).await;
-            // writing the same value to the same key again is safe
-            for _ in 1..TRIES {
-                if tried.is_ok() {
-                    break;
-                }
-                tokio::time::sleep(PAUSE).await;
-                tried = client.put(&key, value.clone()).await;
-            }
-            tried.map(drop).map_err(|e| e.to_string())
+    total_bytes: u64,
+) -> Result<(), MemberError> {
+    let client = MemberConnection::new(access, prefix).client().await?;
+
+    let writes = stream::iter(0..total_bytes.div_ceil(MAX_VALUE_BYTES)).map(|index| {
+        let size = MAX_VALUE_BYTES.min(total_bytes - index * MAX_VALUE_BYTES);
+        put_with_retries(&client, format!("{prefix}{index}"), size)
+    });
+    Ok(writes
+        .buffer_unordered(PARALLEL_WRITES)
+        .try_collect::<()>()
+        .await?)
+}
+
+/// Writing the same value to the same key again is safe.
+async fn put_with_retries(client: &EtcdClient, key: String, size: u64) -> Result<(), EtcdError> {
+    let value = vec![b'.'; usize::try_from(size).unwrap_or(0)];
+    let mut attempt = 1;
+    loop {
+        match client.put(&key, value.clone()).await {
+            Ok(_revision) => return Ok(()),
+            Err(error) if attempt == PUT_ATTEMPTS => return Err(error),
+            Err(_) => attempt += 1,
         }
-    };
-    stream::iter(0..bytes.div_ceil(VALUE))
-        .map(put)
-        .buffer_unordered(AT_ONCE)
-        .try_collect()
-        .await
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
 }
 
 /// Reads everything that the writers have written.
-pub(in crate::agent) async fn kept(
+pub(in crate::agent) async fn read_final_state(
     access: &EtcdAccess,
     prefix: &str,
     node: &str,
-) -> Result<Kept, String> {
-    let etcd = Etcd::new(access, prefix);
+) -> Result<Kept, MemberError> {
+    let member = MemberConnection::new(access, prefix);
     let began = Stamp::now();
-    let (client, _) = etcd.client().await?;
-    let names = client
-        .names(&format!("{prefix}own/"))
-        .await
-        .map_err(|e| e.to_string())?;
-    let own = ranges(names.iter().filter_map(|name| name.strip_prefix(prefix)));
+
+    let client = member.client().await?;
+    let keys = client.list_keys(&format!("{prefix}own/")).await?;
+    let numbers = group_into_ranges(keys.iter().filter_map(|key| key.strip_prefix(prefix)));
+
     let mut registers = Vec::new();
-    for n in 0..REGISTERS {
-        let (key, began) = (register(n), Stamp::now());
-        let Ended {
-            end,
-            value,
-            revision,
-        } = etcd.get(&key).await;
-        let (client, node, ended) = ("judge".to_owned(), node.to_owned(), Stamp::now());
-        registers.push(ClientCall {
-            client,
-            node,
-            op: Op::Read,
-            key,
-            value,
-            began,
-            ended,
-            end,
-            revision,
-        });
+    for index in 0..REGISTERS {
+        registers.push(read_register(&member, register(index), node).await);
     }
     Ok(Kept {
         began,
-        own,
+        own: numbers,
         registers,
     })
 }
 
-/// The numbers at the end of the names, as ranges, grouped by the rest of the name.
-fn ranges<'a>(names: impl Iterator<Item = &'a str>) -> BTreeMap<String, Vec<(u64, u64)>> {
-    let mut numbers: BTreeMap<String, Vec<u64>> = BTreeMap::new();
-    for name in names {
-        if let Some((before, n)) = name
-            .rsplit_once('/')
-            .and_then(|(before, n)| Some((before, n.parse().ok()?)))
+async fn read_register(member: &MemberConnection, key: String, node: &str) -> ClientCall {
+    let began = Stamp::now();
+    let outcome = member.get(&key).await;
+
+    ClientCall {
+        client: "judge".to_owned(),
+        node: node.to_owned(),
+        op: Op::Read,
+        key,
+        value: outcome.value,
+        began,
+        ended: Stamp::now(),
+        end: outcome.end,
+        revision: outcome.revision,
+    }
+}
+
+/// The numbers at the end of the keys, as ranges, grouped by the rest of the key.
+fn group_into_ranges<'a>(keys: impl Iterator<Item = &'a str>) -> BTreeMap<String, Vec<(u64, u64)>> {
+    let mut numbers_by_prefix: BTreeMap<String, Vec<u64>> = BTreeMap::new();
+    for key in keys {
+        if let Some((folder, name)) = key.rsplit_once('/')
+            && let Ok(number) = name.parse()
         {
-            numbers.entry(format!("{before}/")).or_default().push(n);
+            numbers_by_prefix
+                .entry(format!("{folder}/"))
+                .or_default()
+                .push(number);
         }
     }
-    let joined = numbers.into_iter().map(|(before, mut numbers)| {
-        numbers.sort_unstable();
-        let mut ranges: Vec<(u64, u64)> = Vec::new();
-        for n in numbers {
-            match ranges.last_mut() {
-                Some(last) if last.1 + 1 == n => last.1 = n,
-                _ => ranges.push((n, n)),
-            }
+
+    numbers_by_prefix
+        .into_iter()
+        .map(|(prefix, numbers)| (prefix, consecutive_ranges(numbers)))
+        .collect()
+}
+
+/// The first and last number of each range without gaps.
+fn consecutive_ranges(mut numbers: Vec<u64>) -> Vec<(u64, u64)> {
+    numbers.sort_unstable();
+
+    let mut ranges: Vec<(u64, u64)> = Vec::new();
+    for number in numbers {
+        match ranges.last_mut() {
+            Some((_, last)) if *last + 1 == number => *last = number,
+            _ => ranges.push((number, number)),
         }
-        (before, ranges)
-    });
-    joined.collect()
+    }
+    ranges
 }
 
 #[cfg(test)]
@@ -123,7 +131,7 @@ mod tests {
 
     #[test]
     fn numbers_that_follow_each_other_are_one_range() {
-        let names = [
+        let keys = [
             "own/cp-1/1",
             "own/cp-1/10",
             "own/cp-1/2",
@@ -132,10 +140,13 @@ mod tests {
             "own/cp-1/9",
             "odd",
         ];
-        let wanted = [
+        let expected = [
             ("own/cp-1/".to_owned(), vec![(1, 2), (9, 10)]),
             ("own/cp-2/".to_owned(), vec![(7, 7)]),
         ];
-        assert_eq!(ranges(names.into_iter()), BTreeMap::from(wanted));
+        assert_eq!(
+            group_into_ranges(keys.into_iter()),
+            BTreeMap::from(expected)
+        );
     }
 }

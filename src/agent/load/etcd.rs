@@ -1,170 +1,220 @@
 //! Calls one member. After a failed call, the next one makes a new connection.
 
+use std::io;
 use std::time::Duration;
 
+use thiserror::Error;
 use tokio::net::TcpStream;
 use tokio::sync::Mutex;
 
-use super::config::Ended;
-use crate::agent::etcd::{Client, Credentials, EtcdAccess};
-use crate::event::write_ids::{read, stored};
+use super::outcome::CallOutcome;
+use crate::agent::etcd::{Credentials, CredentialsError, EtcdAccess, EtcdClient, EtcdError};
+use crate::event::write_ids;
 use crate::sys::wait::timeout;
 
-/// Timeout of one call.
-const LIMIT: Duration = Duration::from_secs(2);
-/// Timeout of a connection: a server on the same machine accepts or refuses it immediately.
-const DIAL: Duration = Duration::from_millis(500);
+const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+/// A server on the same machine accepts or refuses a connection immediately.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The member.
-pub(super) struct Etcd {
+#[derive(Debug, Error)]
+pub(in crate::agent) enum MemberError {
+    #[error("no connection in time")]
+    OtherCallStillConnecting,
+    #[error("{address}: {source}")]
+    Unreachable { address: String, source: io::Error },
+    #[error("{address}: no connection in time")]
+    ConnectTimeout { address: String },
+    #[error(transparent)]
+    Credentials(#[from] CredentialsError),
+    #[error(transparent)]
+    Etcd(#[from] EtcdError),
+}
+
+/// Reads and writes numbers below a prefix, over a connection that parallel calls share.
+pub(super) struct MemberConnection {
     access: EtcdAccess,
     prefix: String,
-    link: Mutex<Link>,
+    state: Mutex<ConnectionState>,
 }
 
 #[derive(Default)]
-struct Link {
-    client: Option<Client>,
-    /// The number of this connection, so that a failed call closes only its own.
-    made: u64,
+struct ConnectionState {
+    current: Option<NumberedClient>,
+    opened_count: u64,
 }
 
-impl Etcd {
+/// The number lets a failed call close only the connection that it has used.
+#[derive(Clone)]
+struct NumberedClient {
+    client: EtcdClient,
+    number: u64,
+}
+
+impl MemberConnection {
     pub(super) fn new(access: &EtcdAccess, prefix: &str) -> Self {
         Self {
             access: access.clone(),
             prefix: prefix.to_owned(),
-            link: Mutex::default(),
+            state: Mutex::default(),
         }
     }
 
-    pub(super) async fn put(&self, key: &str, value: u64, size: usize) -> Ended {
-        let (client, made) = match self.client().await {
-            Ok(client) => client,
-            Err(why) => return Ended::failed(why),
+    pub(super) async fn put(&self, key: &str, value: u64, size: usize) -> CallOutcome {
+        let connection = match self.connect().await {
+            Ok(connection) => connection,
+            Err(error) => return CallOutcome::failed(error),
         };
-        match client
-            .put(&format!("{}{key}", self.prefix), stored(value, size))
+
+        let key = format!("{}{key}", self.prefix);
+        match connection
+            .client
+            .put(&key, write_ids::stored(value, size))
             .await
         {
-            Ok(revision) => Ended::ok(None, revision),
-            Err(e) => {
-                self.drop_link(made).await;
-                if e.failure.is_final() {
-                    Ended::failed(e.to_string())
+            Ok(revision) => CallOutcome::succeeded(None, revision),
+            Err(error) => {
+                self.close(&connection).await;
+                if error.failure.is_final() {
+                    CallOutcome::failed(error)
                 } else {
-                    Ended::unknown(e.to_string())
+                    CallOutcome::unknown(error)
                 }
             }
         }
     }
 
     /// A failed read has no effect, so its outcome is never unknown.
-    pub(super) async fn get(&self, key: &str) -> Ended {
-        let (client, made) = match self.client().await {
-            Ok(client) => client,
-            Err(why) => return Ended::failed(why),
+    pub(super) async fn get(&self, key: &str) -> CallOutcome {
+        let connection = match self.connect().await {
+            Ok(connection) => connection,
+            Err(error) => return CallOutcome::failed(error),
         };
-        match client.get(&format!("{}{key}", self.prefix)).await {
-            Ok((value, revision)) => Ended::ok(value.as_deref().and_then(read), revision),
-            Err(e) => {
-                self.drop_link(made).await;
-                Ended::failed(e.to_string())
+
+        let key = format!("{}{key}", self.prefix);
+        match connection.client.get(&key).await {
+            Ok(read) => {
+                let number = read.value.as_deref().and_then(write_ids::read);
+                CallOutcome::succeeded(number, read.revision)
+            }
+            Err(error) => {
+                self.close(&connection).await;
+                CallOutcome::failed(error)
             }
         }
     }
 
-    /// The connection, opened if necessary, and its number.
-    pub(super) async fn client(&self) -> Result<(Client, u64), String> {
-        // waiting for another call that connects has a timeout too
-        let mut link = timeout(LIMIT, self.link.lock())
-            .await
-            .map_err(|_| "no connection in time")?;
-        if let Some(client) = &link.client {
-            return Ok((client.clone(), link.made));
-        }
-        dial(&self.access.address).await?;
-        // read again for each connection: the CA may have been replaced
-        let credentials = Credentials::of(&self.access)?;
-        let client = Client::new(&self.access.address, &credentials, LIMIT)
-            .await
-            .map_err(|e| e.to_string())?;
-        link.client = Some(client.clone());
-        link.made += 1;
-        Ok((client, link.made))
+    /// A client that does not add the prefix.
+    pub(super) async fn client(&self) -> Result<EtcdClient, MemberError> {
+        Ok(self.connect().await?.client)
     }
 
-    async fn drop_link(&self, made: u64) {
-        let mut link = self.link.lock().await;
-        if link.made == made {
-            link.client = None;
+    /// The current connection, or a new one.
+    async fn connect(&self) -> Result<NumberedClient, MemberError> {
+        let mut state = timeout(CALL_TIMEOUT, self.state.lock())
+            .await
+            .map_err(|_| MemberError::OtherCallStillConnecting)?;
+        if let Some(current) = &state.current {
+            return Ok(current.clone());
         }
+
+        check_port(&self.access.address).await?;
+        // read again for each connection: the CA may have been replaced
+        let credentials = Credentials::load(&self.access)?;
+        let client = EtcdClient::new(&self.access.address, &credentials, CALL_TIMEOUT).await?;
+
+        state.opened_count += 1;
+        let connection = NumberedClient {
+            client,
+            number: state.opened_count,
+        };
+        state.current = Some(connection.clone());
+        Ok(connection)
+    }
+
+    async fn close(&self, failed: &NumberedClient) {
+        let mut state = self.state.lock().await;
+        state
+            .current
+            .take_if(|current| current.number == failed.number);
     }
 }
 
-/// Checks the port first: the gRPC channel would wait for its whole timeout if the connection is refused.
-async fn dial(address: &str) -> Result<(), String> {
-    match timeout(DIAL, TcpStream::connect(address)).await {
+/// The gRPC channel would wait for its whole timeout if the connection is refused.
+async fn check_port(address: &str) -> Result<(), MemberError> {
+    match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(e)) => Err(format!("{address}: {e}")),
-        Err(_) => Err(format!("{address}: no connection in time")),
+        Ok(Err(source)) => Err(MemberError::Unreachable {
+            address: address.to_owned(),
+            source,
+        }),
+        Err(_elapsed) => Err(MemberError::ConnectTimeout {
+            address: address.to_owned(),
+        }),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::net::SocketAddr;
+
+    use tokio::net::TcpListener;
+
     use super::*;
     use crate::event::CallEnd;
 
-    fn access(address: std::net::SocketAddr, key: &str) -> EtcdAccess {
-        let file = |name: &str| format!("{}/tests/data/pki/{name}", env!("CARGO_MANIFEST_DIR"));
+    const PKI_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/pki");
+
+    fn access(address: SocketAddr, key_file: &str) -> EtcdAccess {
         EtcdAccess {
             address: address.to_string(),
-            ca: file("rsa.crt"),
+            ca: format!("{PKI_DIR}/rsa.crt"),
             cert: None,
-            key: file(key),
+            key: format!("{PKI_DIR}/{key_file}"),
         }
     }
 
+    fn member_at(listener: &TcpListener) -> MemberConnection {
+        let address = listener.local_addr().expect("its address");
+        MemberConnection::new(&access(address, "rsa.key"), "joinder/x/")
+    }
+
     #[test]
-    fn a_certificate_of_its_own_is_signed_with_the_ca_that_is_there() {
+    fn a_client_certificate_is_signed_with_the_existing_ca() {
         let address = ([127, 0, 0, 1], 2379).into();
-        assert!(Credentials::of(&access(address, "rsa.key")).is_ok());
-        let why = Credentials::of(&access(address, "none.key")).expect_err("it is not there");
-        assert!(why.contains("none.key: No such file"), "{why}");
-    }
+        assert!(Credentials::load(&access(address, "rsa.key")).is_ok());
 
-    #[tokio::test]
-    async fn what_was_never_sent_has_surely_failed() {
-        // bound and closed again: nobody listens there
-        let free = tokio::net::TcpListener::bind("127.0.0.1:0")
-            .await
-            .expect("a port")
-            .local_addr()
-            .expect("its address");
-        let etcd = Etcd::new(&access(free, "rsa.key"), "joinder/x/");
-        let ended = etcd.put("own/cp-1/1", 1, 8).await;
+        let error = Credentials::load(&access(address, "none.key")).expect_err("no such file");
         assert!(
-            matches!(&ended.end, CallEnd::Failed { why } if why.contains("refused")),
-            "{:?}",
-            ended.end
+            error.to_string().contains("none.key: No such file"),
+            "{error}"
         );
     }
 
     #[tokio::test]
-    async fn a_server_that_never_answers_leaves_it_open_what_it_did() {
-        let silent = tokio::net::TcpListener::bind("127.0.0.1:0")
-            .await
-            .expect("a port");
-        let etcd = Etcd::new(
-            &access(silent.local_addr().expect("its address"), "rsa.key"),
-            "joinder/x/",
-        );
-        let (written, read) = tokio::join!(etcd.put("own/cp-1/1", 1, 8), etcd.get("register/0"));
+    async fn a_write_that_was_never_sent_has_failed() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let member = member_at(&listener);
+        drop(listener);
+
+        let write = member.put("own/cp-1/1", 1, 8).await.end;
+
         assert!(
-            matches!(written.end, CallEnd::Unknown { .. }),
+            matches!(&write, CallEnd::Failed { why } if why.contains("refused")),
+            "{write:?}"
+        );
+    }
+
+    #[tokio::test]
+    async fn without_an_answer_a_write_is_unknown_and_a_read_has_failed() {
+        let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let member = member_at(&silent);
+
+        let (write, read) = tokio::join!(member.put("own/cp-1/1", 1, 8), member.get("register/0"));
+
+        assert!(
+            matches!(write.end, CallEnd::Unknown { .. }),
             "{:?}",
-            written.end
+            write.end
         );
         assert!(
             matches!(read.end, CallEnd::Failed { .. }),

@@ -4,8 +4,10 @@ mod api;
 mod config;
 mod data;
 mod etcd;
+mod outcome;
 mod scheduler;
 
 pub use config::{Client, Load};
-pub(super) use data::{kept, preload};
-pub(super) use scheduler::run;
+pub(super) use data::{preload, read_final_state};
+pub(super) use etcd::MemberError;
+pub(super) use scheduler::run_client;

@@ -6,99 +6,140 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::api::Api;
-use super::config::{Client, Ended, Load};
-use super::etcd::Etcd;
-use crate::agent::protocol::{Answers, CallResult};
-use crate::event::write_ids::{IN_FLIGHT, register, write};
+use super::api::ConfigMapRegister;
+use super::config::{Client, Load};
+use super::etcd::MemberConnection;
+use crate::agent::protocol::{CallResult, Responder};
+use crate::event::write_ids::{self, IN_FLIGHT};
 use crate::event::{ClientCall, Op};
 use crate::sys::clock::Stamp;
 
-/// The last free slots for open calls are used only once per `LULL`, so that there are still new calls while all others hang.
-const SPARE: usize = 8;
-const LULL: Duration = Duration::from_millis(250);
+/// The last free slots for open calls are used slowly, so that there are still new calls while all others hang.
+const RESERVED_SLOTS: usize = 8;
+const RESERVED_SLOT_INTERVAL: Duration = Duration::from_millis(250);
+/// The key that calls to the API server are reported with.
+const CONFIG_MAP_KEY: &str = "config-map";
 
 /// Makes calls at a constant rate forever, and reports each when it has ended.
-pub(in crate::agent) async fn run(load: &Load, answers: &Answers) {
-    let target = Arc::new(Target::of(&load.client));
-    let mut open = JoinSet::new();
-    let mut turns = interval(load.every);
-    turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let most = usize::try_from(IN_FLIGHT).unwrap_or(usize::MAX);
-    let mut n = load.from;
-    let mut last = Instant::now();
+pub(in crate::agent) async fn run_client(load: &Load, responder: &Responder) {
+    let caller = Arc::new(Caller::new(load));
+    let mut ticks = interval(load.every);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
+    let mut open_calls = JoinSet::new();
+    let mut number = load.from;
+    let mut last_start = Instant::now();
     loop {
-        turns.tick().await;
-        while open.try_join_next().is_some() {}
-        let pause = Instant::now().duration_since(last);
-        if open.len() >= most || open.len() >= most - SPARE && pause < LULL {
+        ticks.tick().await;
+        while open_calls.try_join_next().is_some() {}
+        if !may_start_call(open_calls.len(), last_start.elapsed()) {
             continue;
         }
-        last = Instant::now();
-        let (target, load, answers) = (target.clone(), load.clone(), answers.clone());
-        open.spawn(async move {
-            answers.say(CallResult::Called {
-                call: target.call(&load, n).await,
-            })
+
+        last_start = Instant::now();
+        let caller = caller.clone();
+        let responder = responder.clone();
+        open_calls.spawn(async move {
+            let call = caller.call(number).await;
+            responder.send(CallResult::Called { call });
         });
-        n += 1;
+        number += 1;
     }
 }
 
-enum Target {
-    Etcd(Box<Etcd>),
-    Api(Api),
+fn may_start_call(open_calls: usize, since_last_start: Duration) -> bool {
+    let slots = usize::try_from(IN_FLIGHT).unwrap_or(usize::MAX);
+    match slots.saturating_sub(open_calls) {
+        0 => false,
+        1..=RESERVED_SLOTS => since_last_start >= RESERVED_SLOT_INTERVAL,
+        _ => true,
+    }
 }
 
-impl Target {
-    fn of(client: &Client) -> Self {
-        match client {
-            Client::Writer { etcd, prefix, .. } | Client::Reader { etcd, prefix } => {
-                Self::Etcd(Box::new(Etcd::new(etcd, prefix)))
+struct Caller {
+    name: String,
+    node: String,
+    role: Role,
+}
+
+enum Role {
+    EtcdWriter {
+        member: MemberConnection,
+        index: u64,
+        value_size: usize,
+    },
+    EtcdReader(MemberConnection),
+    ApiWriter(ConfigMapRegister),
+    ApiReader(ConfigMapRegister),
+}
+
+impl Caller {
+    fn new(load: &Load) -> Self {
+        let role = match &load.client {
+            Client::Writer {
+                etcd,
+                prefix,
+                index,
+                value_size,
+            } => Role::EtcdWriter {
+                member: MemberConnection::new(etcd, prefix),
+                index: *index,
+                value_size: *value_size,
+            },
+            Client::Reader { etcd, prefix } => {
+                Role::EtcdReader(MemberConnection::new(etcd, prefix))
             }
-            Client::ApiWriter { config_map } | Client::ApiReader { config_map } => {
-                Self::Api(Api::new(config_map))
-            }
+            Client::ApiWriter { config_map } => Role::ApiWriter(ConfigMapRegister::new(config_map)),
+            Client::ApiReader { config_map } => Role::ApiReader(ConfigMapRegister::new(config_map)),
+        };
+        Self {
+            name: load.name.clone(),
+            node: load.node.clone(),
+            role,
         }
     }
 
-    /// The `n`th call.
-    async fn call(&self, load: &Load, n: u64) -> ClientCall {
+    /// Makes the call with this number.
+    async fn call(&self, number: u64) -> ClientCall {
         let began = Stamp::now();
-        let (op, key, wanted) = what(load, n);
-        let ended = match (self, wanted) {
-            (Self::Etcd(etcd), Some((value, size))) => etcd.put(&key, value, size).await,
-            (Self::Etcd(etcd), None) => etcd.get(&key).await,
-            (Self::Api(api), Some((value, _))) => api.set(value).await,
-            (Self::Api(api), None) => api.get().await,
+        let (key, written_value, outcome) = match &self.role {
+            Role::EtcdWriter {
+                member,
+                index,
+                value_size,
+            } => {
+                let write = write_ids::write(&self.node, *index, number);
+                let outcome = member.put(&write.key, write.value, *value_size).await;
+                (write.key, Some(write.value), outcome)
+            }
+            Role::EtcdReader(member) => {
+                let key = write_ids::register(number);
+                let outcome = member.get(&key).await;
+                (key, None, outcome)
+            }
+            Role::ApiWriter(register) => (
+                CONFIG_MAP_KEY.into(),
+                Some(number),
+                register.write(number).await,
+            ),
+            Role::ApiReader(register) => (CONFIG_MAP_KEY.into(), None, register.read().await),
         };
-        let value = wanted.map(|(value, _)| value).or(ended.value);
-        let Ended { end, revision, .. } = ended;
+
+        let op = if written_value.is_some() {
+            Op::Write
+        } else {
+            Op::Read
+        };
         ClientCall {
-            client: load.name.clone(),
-            node: load.node.clone(),
+            client: self.name.clone(),
+            node: self.node.clone(),
             op,
             key,
-            value,
+            value: written_value.or(outcome.value),
             began,
             ended: Stamp::now(),
-            end,
-            revision,
+            end: outcome.end,
+            revision: outcome.revision,
         }
-    }
-}
-
-/// What the `n`th call does: its key, and for a write the value and its size.
-fn what(load: &Load, n: u64) -> (Op, String, Option<(u64, usize)>) {
-    match &load.client {
-        Client::Writer {
-            index, value_size, ..
-        } => {
-            let write = write(&load.node, *index, n);
-            (Op::Write, write.key, Some((write.value, *value_size)))
-        }
-        Client::Reader { .. } => (Op::Read, register(n), None),
-        Client::ApiWriter { .. } => (Op::Write, "config-map".into(), Some((n, 0))),
-        Client::ApiReader { .. } => (Op::Read, "config-map".into(), None),
     }
 }

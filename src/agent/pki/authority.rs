@@ -6,33 +6,23 @@ use jiff::Timestamp;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
 use thiserror::Error;
 
-use super::key;
-use super::leaf::{Leaf, moment};
+use super::key::{KeyError, parse_key};
+use super::leaf::{BACKDATING, Leaf, to_date_time};
 
-/// An error with keys or certificates.
+const CA_LIFETIME: Duration = Duration::from_hours(24 * 365);
+
 #[derive(Debug, Error)]
 pub enum PkiError {
-    /// A private key cannot be used.
     #[error(
-        "the private key cannot be used: {why}; RSA (PKCS#1 or PKCS#8) and ECDSA (SEC1 or PKCS#8, P-256 or P-384) can"
+        "the private key cannot be used: {0}; RSA (PKCS#1 or PKCS#8) and ECDSA (SEC1 or PKCS#8, P-256 or P-384) can"
     )]
-    Key {
-        /// Why.
-        why: String,
-    },
-    /// A CA's certificate cannot be used.
-    #[error("the CA's certificate cannot be used: {why}")]
-    Authority {
-        /// Why.
-        why: String,
-    },
-    /// A certificate cannot be signed.
-    #[error("cannot sign a certificate for {name:?}: {why}")]
+    Key(#[source] KeyError),
+    #[error("the CA's certificate cannot be used: {0}")]
+    Authority(#[source] rcgen::Error),
+    #[error("cannot sign a certificate for {common_name:?}: {source}")]
     Sign {
-        /// Its common name.
-        name: String,
-        /// Why.
-        why: String,
+        common_name: String,
+        source: rcgen::Error,
     },
 }
 
@@ -42,66 +32,37 @@ pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
 }
 
-/// A certificate and its key.
 #[derive(Clone, Debug)]
+// RENAME: IssuedCertificate
 pub struct Issued {
-    /// The certificate, PEM.
+    /// In PEM.
     pub cert: String,
-    /// Its private key, PKCS#8 PEM.
+    /// The private key, in PKCS#8 PEM.
     pub key: String,
 }
 
 impl Authority {
-    /// Reads a CA's certificate and key, PEM, as kubeadm writes them: `etcd/ca.crt` and `etcd/ca.key`.
-    ///
-    /// # Errors
-    /// When either cannot be read.
+    /// Reads a CA's certificate and key, as kubeadm writes them: `etcd/ca.crt` and `etcd/ca.key`.
+    // RENAME: from_pem
     pub fn read(cert: &str, key: &[u8]) -> Result<Self, PkiError> {
-        let key = key::read(key).map_err(|why| PkiError::Key { why })?;
-        let issuer = Issuer::from_ca_cert_pem(cert, key)
-            .map_err(|e| PkiError::Authority { why: e.to_string() })?;
+        let key = parse_key(key).map_err(PkiError::Key)?;
+        let issuer = Issuer::from_ca_cert_pem(cert, key).map_err(PkiError::Authority)?;
         Ok(Self {
             cert: cert.to_owned(),
             issuer,
         })
     }
 
-    /// Makes a new CA, valid for a year, and returns its key.
-    ///
-    /// # Errors
-    /// If no key can be made.
-    pub fn make(name: &str) -> Result<(Self, Issued), PkiError> {
-        let no = |e: rcgen::Error| PkiError::Sign {
-            name: name.to_owned(),
-            why: e.to_string(),
-        };
-        let key = KeyPair::generate().map_err(no)?;
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.key_usages = vec![
-            KeyUsagePurpose::KeyCertSign,
-            KeyUsagePurpose::CrlSign,
-            KeyUsagePurpose::DigitalSignature,
-        ];
-        let now = Timestamp::now();
-        params.not_before = moment(now - Duration::from_mins(5));
-        params.not_after = moment(now + Duration::from_hours(24 * 365));
-        let cert = params.self_signed(&key).map_err(no)?.pem();
-        let issued = Issued {
-            cert: cert.clone(),
-            key: key.serialize_pem(),
-        };
-        Ok((
-            Self {
-                cert,
-                issuer: Issuer::new(params, key),
-            },
-            issued,
-        ))
+    /// Makes a new CA, valid for a year, and returns its certificate and key too.
+    // RENAME: generate
+    pub fn make(common_name: &str) -> Result<(Self, Issued), PkiError> {
+        Self::self_signed(common_name).map_err(|source| PkiError::Sign {
+            common_name: common_name.to_owned(),
+            source,
+        })
     }
 
-    /// Its certificate, PEM.
+    /// Its certificate, in PEM.
     pub fn cert(&self) -> &str {
         &self.cert
     }
@@ -111,21 +72,52 @@ impl Authority {
     /// # Errors
     /// If a certificate cannot contain one of the names.
     pub fn issue(&self, leaf: &Leaf) -> Result<Issued, PkiError> {
-        let no = |e: rcgen::Error| PkiError::Sign {
-            name: leaf.name.clone(),
-            why: e.to_string(),
+        self.sign_with_new_key(leaf)
+            .map_err(|source| PkiError::Sign {
+                common_name: leaf.name.clone(),
+                source,
+            })
+    }
+
+    fn self_signed(common_name: &str) -> Result<(Self, Issued), rcgen::Error> {
+        let key = KeyPair::generate()?;
+        let params = ca_params(common_name);
+        let cert = params.self_signed(&key)?.pem();
+
+        let issued = Issued {
+            cert: cert.clone(),
+            key: key.serialize_pem(),
         };
-        let key = KeyPair::generate().map_err(no)?;
-        let cert = leaf
-            .params()
-            .map_err(no)?
-            .signed_by(&key, &self.issuer)
-            .map_err(no)?;
+        let issuer = Issuer::new(params, key);
+        Ok((Self { cert, issuer }, issued))
+    }
+
+    fn sign_with_new_key(&self, leaf: &Leaf) -> Result<Issued, rcgen::Error> {
+        let key = KeyPair::generate()?;
+        let cert = leaf.params()?.signed_by(&key, &self.issuer)?;
         Ok(Issued {
             cert: cert.pem(),
             key: key.serialize_pem(),
         })
     }
+}
+
+fn ca_params(common_name: &str) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params
+        .distinguished_name
+        .push(DnType::CommonName, common_name);
+    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    params.key_usages = vec![
+        KeyUsagePurpose::KeyCertSign,
+        KeyUsagePurpose::CrlSign,
+        KeyUsagePurpose::DigitalSignature,
+    ];
+
+    let now = Timestamp::now();
+    params.not_before = to_date_time(now - BACKDATING);
+    params.not_after = to_date_time(now + CA_LIFETIME);
+    params
 }
 
 #[cfg(test)]
@@ -137,53 +129,50 @@ mod tests {
     use super::*;
     use crate::agent::pki::Usage;
 
-    fn file(name: &str) -> String {
-        std::fs::read_to_string(format!(
-            "{}/tests/data/pki/{name}",
-            env!("CARGO_MANIFEST_DIR")
-        ))
-        .expect("a file of the tests")
+    fn read_fixture(name: &str) -> String {
+        let path = format!("{}/tests/data/pki/{name}", env!("CARGO_MANIFEST_DIR"));
+        std::fs::read_to_string(path).expect("a file of the tests")
     }
 
-    /// Asserts that `cert` was signed with the key of `ca`, with an independent library.
-    fn signed_by(cert: &str, ca: &str) {
-        let der = |pem: &str| {
-            CertificateDer::from_pem_slice(pem.as_bytes())
-                .expect("PEM")
-                .to_vec()
-        };
-        let (cert, ca) = (der(cert), der(ca));
-        let (_, cert) = X509Certificate::from_der(&cert).expect("DER");
-        let (_, ca) = X509Certificate::from_der(&ca).expect("DER");
+    fn to_der(pem: &str) -> CertificateDer<'static> {
+        CertificateDer::from_pem_slice(pem.as_bytes()).expect("PEM")
+    }
+
+    /// Checks with an independent library.
+    fn assert_signed_by(cert: &str, ca: &str) {
+        let cert_der = to_der(cert);
+        let ca_der = to_der(ca);
+        let (_, cert) = X509Certificate::from_der(&cert_der).expect("DER");
+        let (_, ca) = X509Certificate::from_der(&ca_der).expect("DER");
+
         assert_eq!(cert.issuer(), ca.subject());
         cert.verify_signature(Some(ca.public_key()))
             .expect("signed by it");
     }
 
     #[test]
-    fn keys_as_kubeadm_and_openssl_write_them_sign() {
+    fn keys_as_kubeadm_and_openssl_write_them_can_sign() {
         for (kind, heading) in [
             ("rsa", "BEGIN RSA PRIVATE KEY"),
             ("p256", "BEGIN EC PRIVATE KEY"),
             ("p384", "BEGIN EC PRIVATE KEY"),
         ] {
-            let (cert, key) = (file(&format!("{kind}.crt")), file(&format!("{kind}.key")));
+            let cert = read_fixture(&format!("{kind}.crt"));
+            let key = read_fixture(&format!("{kind}.key"));
             assert!(key.contains(heading), "{kind}");
+
             let authority = Authority::read(&cert, key.as_bytes()).expect(kind);
-            signed_by(
-                &authority
-                    .issue(&Leaf::new("joinder", Usage::Client))
-                    .expect(kind)
-                    .cert,
-                &cert,
-            );
+            let issued = authority
+                .issue(&Leaf::new("joinder", Usage::Client))
+                .expect(kind);
+            assert_signed_by(&issued.cert, &cert);
         }
     }
 
     #[test]
-    fn our_own_authority_signs_for_names_addresses_and_times() {
-        let (authority, own) = Authority::make("joinder-etcd").expect("made");
-        let read_again = Authority::read(&own.cert, own.key.as_bytes()).expect("its own PEM");
+    fn a_generated_authority_signs_for_names_addresses_and_times() {
+        let (generated, ca) = Authority::make("joinder-etcd").expect("generated");
+        let read_again = Authority::read(&ca.cert, ca.key.as_bytes()).expect("valid PEM");
         let leaf = Leaf {
             addresses: vec!["10.0.0.2".parse().expect("an address")],
             dns: vec!["localhost".into()],
@@ -191,45 +180,34 @@ mod tests {
             until: "2031-01-01T00:00:00Z".parse().expect("a time"),
             ..Leaf::new("member", Usage::Both)
         };
-        for authority in [authority, read_again] {
+
+        for authority in [generated, read_again] {
             let issued = authority.issue(&leaf).expect("signed");
-            signed_by(&issued.cert, &own.cert);
-            let der = CertificateDer::from_pem_slice(issued.cert.as_bytes())
-                .expect("PEM")
-                .to_vec();
+            assert_signed_by(&issued.cert, &ca.cert);
+
+            let der = to_der(&issued.cert);
             let (_, cert) = X509Certificate::from_der(&der).expect("DER");
-            assert_eq!(
-                cert.validity().not_before.timestamp(),
-                leaf.from.as_second()
-            );
-            assert_eq!(
-                cert.validity().not_after.timestamp(),
-                leaf.until.as_second()
-            );
-            let names = cert
-                .subject_alternative_name()
-                .expect("one")
-                .expect("there")
-                .value
-                .general_names
-                .len();
-            assert_eq!(names, 2);
+            let validity = cert.validity();
+            assert_eq!(validity.not_before.timestamp(), leaf.from.as_second());
+            assert_eq!(validity.not_after.timestamp(), leaf.until.as_second());
+
+            let names = cert.subject_alternative_name().expect("valid");
+            assert_eq!(names.expect("present").value.general_names.len(), 2);
         }
     }
 
     #[test]
-    fn what_is_no_key_says_what_would_be() {
-        let said = Authority::read(&file("rsa.crt"), b"-----BEGIN DSA PRIVATE KEY-----\n")
+    fn an_unusable_key_or_certificate_is_named_with_the_supported_formats() {
+        let dsa_key = b"-----BEGIN DSA PRIVATE KEY-----\n";
+        let error = Authority::read(&read_fixture("rsa.crt"), dsa_key)
             .err()
-            .map(|e| e.to_string());
+            .expect("no usable key");
         assert!(
-            said.as_ref()
-                .is_some_and(|said| said.contains("RSA (PKCS#1 or PKCS#8)")),
-            "{said:?}"
+            error.to_string().contains("RSA (PKCS#1 or PKCS#8)"),
+            "{error}"
         );
-        assert!(matches!(
-            Authority::read("no certificate", file("rsa.key").as_bytes()),
-            Err(PkiError::Authority { .. })
-        ));
+
+        let result = Authority::read("no certificate", read_fixture("rsa.key").as_bytes());
+        assert!(matches!(result, Err(PkiError::Authority(_))));
     }
 }

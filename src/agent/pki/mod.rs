@@ -6,5 +6,6 @@ mod key;
 mod leaf;
 
 pub use authority::{Authority, Issued, PkiError};
-pub(super) use key::read as read_key;
+pub use key::KeyError;
+pub(super) use key::parse_key;
 pub use leaf::{Leaf, Usage};

@@ -6,63 +6,77 @@ use bytes::Bytes;
 use h2::{Error, Reason, RecvStream, SendStream};
 use http::HeaderMap;
 
-/// The largest answer that is buffered; answers that faults change have only some hundred bytes.
-const MOST: usize = 4 << 20;
+/// Answers that faults change have only some hundred bytes.
+const MAX_BUFFERED_BYTES: usize = 4 << 20;
 
-/// Copies one body with its trailers to the other side. If the source fails, resets the other stream.
-pub(super) async fn pump(mut from: RecvStream, mut to: SendStream<Bytes>) {
-    if let Err(e) = copy(&mut from, &mut to).await {
-        to.send_reset(e.reason().unwrap_or(Reason::CANCEL));
+/// Copies one body with its trailers. If that fails, resets the destination.
+pub(super) async fn copy_body_or_reset(mut source: RecvStream, mut destination: SendStream<Bytes>) {
+    if let Err(error) = copy_body(&mut source, &mut destination).await {
+        destination.send_reset(error.reason().unwrap_or(Reason::CANCEL));
     }
 }
 
-async fn copy(from: &mut RecvStream, to: &mut SendStream<Bytes>) -> Result<(), Error> {
-    while let Some(piece) = from.data().await {
-        let piece = piece?;
-        let taken = piece.len();
-        give(piece, to).await?;
-        from.flow_control().release_capacity(taken)?;
+async fn copy_body(
+    source: &mut RecvStream,
+    destination: &mut SendStream<Bytes>,
+) -> Result<(), Error> {
+    while let Some(chunk) = source.data().await {
+        let chunk = chunk?;
+        let length = chunk.len();
+        send_chunk(chunk, destination).await?;
+        source.flow_control().release_capacity(length)?;
     }
-    match from.trailers().await? {
-        Some(trailers) => to.send_trailers(trailers),
-        None => to.send_data(Bytes::new(), true),
-    }
+
+    end_body(source.trailers().await?, destination)
 }
 
-/// Sends the piece in parts, as the other side has capacity.
-pub(super) async fn give(mut piece: Bytes, to: &mut SendStream<Bytes>) -> Result<(), Error> {
-    while !piece.is_empty() {
-        to.reserve_capacity(piece.len());
-        let room = match poll_fn(|cx| to.poll_capacity(cx)).await {
-            Some(room) => room?,
-            None => return Err(Reason::CANCEL.into()),
+/// Sends the chunk in parts, as the destination has capacity.
+pub(super) async fn send_chunk(
+    mut chunk: Bytes,
+    destination: &mut SendStream<Bytes>,
+) -> Result<(), Error> {
+    while !chunk.is_empty() {
+        destination.reserve_capacity(chunk.len());
+        let Some(capacity) = poll_fn(|context| destination.poll_capacity(context)).await else {
+            return Err(Reason::CANCEL.into());
         };
-        to.send_data(piece.split_to(room.min(piece.len())), false)?;
+
+        let part = chunk.split_to(capacity?.min(chunk.len()));
+        destination.send_data(part, false)?;
     }
     Ok(())
 }
 
-/// A complete body.
-#[derive(Debug, Default)]
-pub(in crate::agent) struct Whole {
-    pub(super) data: Vec<Bytes>,
+pub(super) fn end_body(
+    trailers: Option<HeaderMap>,
+    destination: &mut SendStream<Bytes>,
+) -> Result<(), Error> {
+    match trailers {
+        Some(trailers) => destination.send_trailers(trailers),
+        None => destination.send_data(Bytes::new(), true),
+    }
+}
+
+#[derive(Debug)]
+pub(in crate::agent) struct BufferedBody {
+    pub(super) chunks: Vec<Bytes>,
     pub(in crate::agent) trailers: Option<HeaderMap>,
 }
 
-/// Reads a complete body.
-pub(in crate::agent) async fn whole(mut from: RecvStream) -> Result<Whole, Error> {
-    let (mut data, mut size) = (Vec::new(), 0);
-    while let Some(piece) = from.data().await {
-        let piece = piece?;
-        size += piece.len();
-        if size > MOST {
+/// Reads a body to its end.
+pub(in crate::agent) async fn read_body(mut source: RecvStream) -> Result<BufferedBody, Error> {
+    let mut chunks = Vec::new();
+    let mut total_bytes = 0;
+    while let Some(chunk) = source.data().await {
+        let chunk = chunk?;
+        total_bytes += chunk.len();
+        if total_bytes > MAX_BUFFERED_BYTES {
             return Err(Reason::ENHANCE_YOUR_CALM.into());
         }
-        from.flow_control().release_capacity(piece.len())?;
-        data.push(piece);
+        source.flow_control().release_capacity(chunk.len())?;
+        chunks.push(chunk);
     }
-    Ok(Whole {
-        data,
-        trailers: from.trailers().await?,
-    })
+
+    let trailers = source.trailers().await?;
+    Ok(BufferedBody { chunks, trailers })
 }

@@ -1,6 +1,4 @@
 //! One call to etcd, and what a fault changes about it.
-//!
-//! A complete request is sent to etcd, and its answer awaited, even if kubeadm has given up: this shows what etcd did.
 
 use std::future::poll_fn;
 use std::sync::Arc;
@@ -9,427 +7,236 @@ use std::time::Duration;
 use bytes::Bytes;
 use h2::client::SendRequest;
 use h2::server::SendResponse;
-use h2::{Error, Reason, RecvStream};
-use http::{HeaderMap, HeaderValue, Request, Response, response};
+use h2::{Reason, RecvStream};
+use http::Request;
 use tokio::time::sleep;
 
-use super::body::{Whole, give, pump, whole};
-use super::fault_rules::{Act, Entry, Script, Side};
+use super::body::read_body;
+use super::fault_rules::{Act, ActiveFault, FaultRules, Side};
+use super::forward::{BufferedResponse, Outcome, forward_streaming};
+use super::grpc::{method_name, unavailable_response};
 use crate::agent::protocol::CallResult;
 use crate::event::EtcdCall;
 use crate::sys::clock::Stamp;
 use crate::sys::wait::timeout;
 
-/// gRPC's code for a server that is not available.
-const UNAVAILABLE: u32 = 14;
 /// How long the end of kubeadm's connection may take to be noticed here; a call that was held waits this much longer.
-const NOTICED: Duration = Duration::from_millis(100);
-/// How long to read the rest of an answer after kubeadm has given up.
-const REST: Duration = Duration::from_secs(1);
+const DISCONNECT_DETECTION_TIME: Duration = Duration::from_millis(100);
 
 /// Receives calls and what faults did to them.
-pub(super) type Tell = Arc<dyn Fn(CallResult) + Send + Sync>;
+pub(super) type Publisher = Arc<dyn Fn(CallResult) + Send + Sync>;
 
 /// What all calls on one connection share.
 #[derive(Clone)]
-pub(super) struct Way {
+pub(super) struct CallContext {
     /// The member, `10.213.0.2:2379`.
     pub(super) endpoint: String,
-    pub(super) upstream: SendRequest<Bytes>,
-    pub(super) script: Script,
-    pub(super) tell: Tell,
-}
-
-/// The result of a call.
-struct End {
-    answered: Option<u32>,
-    said: String,
-    disturbed: Option<String>,
-    /// The connection to etcd broke. Then kubeadm's connection must break too, without a reset of the stream before.
-    broken: bool,
+    pub(super) etcd: SendRequest<Bytes>,
+    pub(super) faults: FaultRules,
+    pub(super) publish: Publisher,
 }
 
 /// Makes a call and reports it. Returns `respond` if only the end of kubeadm's connection may end the call.
-pub(super) async fn carry(
+pub(super) async fn handle_call(
     request: Request<RecvStream>,
-    mut respond: SendResponse<Bytes>,
-    way: Way,
+    respond: SendResponse<Bytes>,
+    context: CallContext,
 ) -> Option<SendResponse<Bytes>> {
     let began = Stamp::now();
-    let method = request
-        .uri()
-        .path()
-        .rsplit('/')
-        .next()
-        .unwrap_or_default()
-        .to_owned();
-    let struck = way.script.strike(&method, &way.endpoint, Side::Request);
-    let end = if struck.is_empty() && !way.script.waits_for(&method, &way.endpoint) {
-        through(request, &mut respond, way.upstream.clone()).await
-    } else {
-        disturbed(request, &mut respond, &way, &method, &struck).await
+    let mut call = ProxiedCall {
+        method: method_name(&request),
+        respond,
+        context,
+        fault_effect: None,
     };
-    let End {
-        answered,
-        said,
-        disturbed,
-        broken,
-    } = end;
-    let call = EtcdCall {
-        method,
-        endpoint: way.endpoint.clone(),
+    let outcome = call.forward(request).await;
+
+    let record = EtcdCall {
+        method: call.method,
+        endpoint: call.context.endpoint,
         began,
         ended: Stamp::now(),
-        answered,
-        said,
-        disturbed,
+        answered: outcome.code,
+        said: outcome.message,
+        disturbed: call.fault_effect,
     };
-    (way.tell)(CallResult::Proxied { call });
-    broken.then_some(respond)
-}
+    (call.context.publish)(CallResult::Proxied { call: record });
 
-/// Copies both directions at the same time, so that streams work too.
-async fn through(
-    request: Request<RecvStream>,
-    respond: &mut SendResponse<Bytes>,
-    upstream: SendRequest<Bytes>,
-) -> End {
-    let (answer, sent) = match send(request, upstream).await {
-        Ok(sent) => sent,
-        Err(e) => return failed(&e, |reason| respond.send_reset(reason)),
-    };
-    let down = async {
-        match answer.await {
-            Ok(answer) => pass_on(answer, respond).await,
-            Err(e) => failed(&e, |reason| respond.send_reset(reason)),
-        }
-    };
-    tokio::pin!(down);
-    tokio::select! {
-        biased;
-        end = &mut down => end,
-        () = sent => down.await,
-    }
-}
-
-type Answer = h2::client::ResponseFuture;
-
-/// Sends the request's headers; returns the future answer, and a future that sends the body.
-async fn send(
-    request: Request<RecvStream>,
-    upstream: SendRequest<Bytes>,
-) -> Result<(Answer, impl Future<Output = ()>), Error> {
-    let (head, body) = request.into_parts();
-    let complete = body.is_end_stream();
-    let (answer, to) = upstream
-        .ready()
-        .await?
-        .send_request(Request::from_parts(head, ()), complete)?;
-    let sent = async move {
-        if !complete {
-            pump(body, to).await;
-        }
-    };
-    Ok((answer, sent))
-}
-
-/// Forwards an answer as it arrives.
-async fn pass_on(answer: Response<RecvStream>, respond: &mut SendResponse<Bytes>) -> End {
-    let (head, mut body) = answer.into_parts();
-    let end = of_status(&head.headers);
-    let only_head = body.is_end_stream();
-    let sent = respond.send_response(Response::from_parts(head, ()), only_head);
-    if only_head {
-        return end;
-    }
-    let Ok(mut to) = sent else {
-        return given_up(body).await;
-    };
-    loop {
-        let piece = tokio::select! {
-            piece = body.data() => piece,
-            _ = poll_fn(|cx| to.poll_reset(cx)) => return given_up(body).await,
-        };
-        match piece {
-            Some(Ok(piece)) => {
-                let taken = piece.len();
-                if give(piece, &mut to).await.is_err() {
-                    return given_up(body).await;
-                }
-                let _ = body.flow_control().release_capacity(taken);
-            }
-            Some(Err(e)) => return failed(&e, |reason| to.send_reset(reason)),
-            None => break,
-        }
-    }
-    match body.trailers().await {
-        Ok(Some(trailers)) => {
-            let end = of_status(&trailers);
-            let _ = to.send_trailers(trailers);
-            end
-        }
-        Ok(None) => {
-            let _ = to.send_data(Bytes::new(), true);
-            end
-        }
-        Err(e) => failed(&e, |reason| to.send_reset(reason)),
-    }
-}
-
-/// kubeadm has given up after etcd's answer began; the rest of the answer shows the call's result.
-async fn given_up(body: RecvStream) -> End {
-    let rest = timeout(REST, whole(body))
-        .await
-        .ok()
-        .and_then(Result::ok)
-        .and_then(|rest| rest.trailers);
-    let end = of_status(&rest.unwrap_or_default());
-    End {
-        said: with(&end.said, "kubeadm had given up"),
-        ..end
-    }
-}
-
-/// Applies faults to a call. Such calls are short: one request, one answer.
-async fn disturbed(
-    request: Request<RecvStream>,
-    respond: &mut SendResponse<Bytes>,
-    way: &Way,
-    method: &str,
-    struck: &[Entry],
-) -> End {
-    let words = format!("{method} to {}", way.endpoint);
-    let told = |fault: &Entry, how: String, held: bool| {
-        (way.tell)(CallResult::Disturbed {
-            key: fault.disturb.key.clone(),
-            how,
-            held,
-        })
-    };
-    let of = |is: fn(&Act) -> bool| struck.iter().filter(move |fault| is(&fault.disturb.act));
-    let done = |what: &str, fault: &Entry| Some(format!("{what} by {:?}", fault.disturb.id));
-    if let Some(fault) = of(|act| *act == Act::Refuse).next() {
-        // an answer before the end of the request would make the request fail with another error
-        let _ = whole(request.into_body()).await;
-        refuse(
-            respond,
-            &format!("refused by joinder's fault {:?}", fault.disturb.id),
-        );
-        told(
-            fault,
-            format!("{words} was refused and did not reach etcd"),
-            false,
-        );
-        return End {
-            answered: None,
-            said: "etcd did not see it".into(),
-            disturbed: done("refused", fault),
-            broken: false,
-        };
-    }
-    let mut was = None;
-    for fault in of(|act| *act == Act::Hold { at: Side::Request }) {
-        told(
-            fault,
-            format!("{words} was held before it reached etcd"),
-            true,
-        );
-        fault.lifted.cancelled().await;
-        was = done("held before etcd saw it", fault);
-        if has_given_up(respond).await {
-            let said = "etcd did not see it: kubeadm had given up".to_owned();
-            return End {
-                answered: None,
-                said,
-                disturbed: was,
-                broken: false,
-            };
-        }
-    }
-    let (head, body) = match ask(request, way.upstream.clone()).await {
-        Ok(answer) => answer,
-        Err(e) => {
-            return End {
-                disturbed: was,
-                ..failed(&e, |reason| respond.send_reset(reason))
-            };
-        }
-    };
-    let end = of_status(body.trailers.as_ref().unwrap_or(&head.headers));
-    let outcome = match end.answered {
-        Some(0) => "etcd had carried it out".to_owned(),
-        _ => format!("etcd had answered {}", end.said),
-    };
-    for fault in struck {
-        if let Act::Delay { by } = fault.disturb.act {
-            tokio::select! {
-                () = sleep(Duration::from_millis(by)) => {}
-                () = fault.lifted.cancelled() => {}
-            }
-            told(
-                fault,
-                format!("{words}: {outcome}, and the answer was delayed by {by} ms"),
-                false,
-            );
-            was = done("answered late", fault);
-        }
-    }
-    let carried_out = if end.answered == Some(0) {
-        way.script.strike(method, &way.endpoint, Side::Answer)
+    if outcome.is_connection_broken {
+        Some(call.respond)
     } else {
-        Vec::new()
-    };
-    let of = |is: fn(&Act) -> bool| {
-        carried_out
-            .iter()
-            .filter(move |fault| is(&fault.disturb.act))
-    };
-    for fault in of(|act| *act == Act::Hold { at: Side::Answer }) {
-        told(
-            fault,
-            format!("{words}: {outcome}, and the answer was held"),
-            true,
-        );
-        fault.lifted.cancelled().await;
-        was = done("its answer held", fault);
-    }
-    if let Some(fault) = of(|act| *act == Act::DropAnswer).next() {
-        told(
-            fault,
-            format!("{words}: {outcome}, and the answer was dropped"),
-            false,
-        );
-        tokio::select! {
-            _ = poll_fn(|cx| respond.poll_reset(cx)) => {}
-            () = fault.lifted.cancelled() => respond.send_reset(Reason::CANCEL),
-        }
-        return End {
-            disturbed: done("its answer dropped", fault),
-            ..end
-        };
-    }
-    let given = answer(head, body, respond).await;
-    let said = if given.is_ok() {
-        end.said
-    } else {
-        with(&end.said, "kubeadm had given up")
-    };
-    End {
-        said,
-        disturbed: was,
-        ..end
+        None
     }
 }
 
-/// Sends the request to etcd, and buffers the whole answer.
-async fn ask(
-    request: Request<RecvStream>,
-    upstream: SendRequest<Bytes>,
-) -> Result<(response::Parts, Whole), Error> {
-    let (answer, sent) = send(request, upstream).await?;
-    sent.await;
-    let (head, body) = answer.await?.into_parts();
-    Ok((head, whole(body).await?))
+struct ProxiedCall {
+    method: String,
+    respond: SendResponse<Bytes>,
+    context: CallContext,
+    /// What the last fault did to this call, and which fault it was.
+    fault_effect: Option<String>,
 }
 
-/// Sends a buffered answer to kubeadm.
-async fn answer(
-    head: response::Parts,
-    body: Whole,
-    respond: &mut SendResponse<Bytes>,
-) -> Result<(), Error> {
-    let only_head = body.data.is_empty() && body.trailers.is_none();
-    let mut to = respond.send_response(Response::from_parts(head, ()), only_head)?;
-    for piece in body.data {
-        give(piece, &mut to).await?;
-    }
-    match body.trailers {
-        Some(trailers) => to.send_trailers(trailers),
-        None if only_head => Ok(()),
-        None => to.send_data(Bytes::new(), true),
-    }
-}
+impl ProxiedCall {
+    async fn forward(&mut self, request: Request<RecvStream>) -> Outcome {
+        let CallContext {
+            endpoint,
+            faults,
+            etcd,
+            ..
+        } = &self.context;
+        let request_faults = faults.count_call(&self.method, endpoint, Side::Request);
 
-/// Sends a gRPC answer that has only a status.
-fn refuse(respond: &mut SendResponse<Bytes>, why: &str) {
-    let mut answer = Response::new(());
-    let headers = answer.headers_mut();
-    headers.insert("content-type", HeaderValue::from_static("application/grpc"));
-    headers.insert("grpc-status", HeaderValue::from(UNAVAILABLE));
-    if let Ok(why) = HeaderValue::from_str(why) {
-        headers.insert("grpc-message", why);
-    }
-    let _ = respond.send_response(answer, true);
-}
-
-/// Has kubeadm cancelled the call, or exited? Waits a little: a fault that kills kubeadm may end before the proxy has read the end of the
-/// connection. On a busy machine, etcd then promoted a learner for a kubeadm that was dead.
-async fn has_given_up(respond: &mut SendResponse<Bytes>) -> bool {
-    timeout(NOTICED, poll_fn(|cx| respond.poll_reset(cx)))
-        .await
-        .is_ok()
-}
-
-/// A call without an answer. If etcd has reset it, kubeadm's call is reset for the same reason.
-fn failed(error: &Error, reset: impl FnOnce(Reason)) -> End {
-    if let Some(reason) = error.reason().filter(|_| error.is_reset()) {
-        reset(reason);
-    }
-    End {
-        answered: None,
-        said: error.to_string(),
-        disturbed: None,
-        broken: !error.is_reset(),
-    }
-}
-
-/// gRPC's code and message, from trailers, or from the headers of an answer without a body.
-pub(in crate::agent) fn status(headers: &HeaderMap) -> (Option<u32>, String) {
-    let text = |name: &str| {
-        headers
-            .get(name)
-            .and_then(|value| value.to_str().ok())
-            .unwrap_or_default()
-    };
-    (
-        text("grpc-status").parse().ok(),
-        unescaped(text("grpc-message")),
-    )
-}
-
-fn of_status(headers: &HeaderMap) -> End {
-    let (answered, said) = status(headers);
-    End {
-        answered,
-        said,
-        disturbed: None,
-        broken: false,
-    }
-}
-
-/// Decodes gRPC messages, which have `%0A` for characters that a header cannot contain.
-fn unescaped(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
-    for part in parts {
-        if let Some(byte) = part
-            .get(..2)
-            .and_then(|hex| u8::from_str_radix(hex, 16).ok())
-        {
-            bytes.push(byte);
-            bytes.extend(&part.as_bytes()[2..]);
+        if request_faults.is_empty() && !faults.may_change_answer(&self.method, endpoint) {
+            forward_streaming(request, &mut self.respond, etcd.clone()).await
         } else {
-            bytes.push(b'%');
-            bytes.extend(part.as_bytes());
+            self.forward_with_faults(request, &request_faults).await
         }
     }
-    String::from_utf8_lossy(&bytes).into_owned()
+
+    /// Calls that faults change are short: one request, one answer.
+    async fn forward_with_faults(
+        &mut self,
+        request: Request<RecvStream>,
+        request_faults: &[ActiveFault],
+    ) -> Outcome {
+        if let Some(fault) = find_fault(request_faults, Act::Refuse) {
+            self.refuse(request, fault).await;
+            return Outcome::not_forwarded("etcd did not see it");
+        }
+        for fault in request_faults {
+            if fault.action() == (Act::Hold { at: Side::Request }) {
+                self.hold_request(fault).await;
+                if self.has_kubeadm_given_up().await {
+                    return Outcome::not_forwarded("etcd did not see it: kubeadm had given up");
+                }
+            }
+        }
+
+        let response = match BufferedResponse::fetch(request, self.context.etcd.clone()).await {
+            Ok(response) => response,
+            Err(error) => {
+                return Outcome::propagate_error(&error, |reason| self.respond.send_reset(reason));
+            }
+        };
+        let outcome = response.outcome();
+        for fault in request_faults {
+            if let Act::Delay { by: millis } = fault.action() {
+                self.delay_answer(fault, millis, &outcome).await;
+            }
+        }
+
+        let answer_faults = self.count_answer(&outcome);
+        for fault in &answer_faults {
+            if fault.action() == (Act::Hold { at: Side::Answer }) {
+                self.hold_answer(fault, &outcome).await;
+            }
+        }
+        if let Some(fault) = find_fault(&answer_faults, Act::DropAnswer) {
+            self.drop_answer(fault, &outcome).await;
+            return outcome;
+        }
+
+        match response.send(&mut self.respond).await {
+            Ok(()) => outcome,
+            Err(_) => outcome.noting_that_kubeadm_gave_up(),
+        }
+    }
+
+    /// The faults that apply to the answer. They count only calls that etcd has executed.
+    fn count_answer(&self, outcome: &Outcome) -> Vec<ActiveFault> {
+        if !outcome.was_executed() {
+            return Vec::new();
+        }
+        let CallContext {
+            endpoint, faults, ..
+        } = &self.context;
+        faults.count_call(&self.method, endpoint, Side::Answer)
+    }
+
+    async fn refuse(&mut self, request: Request<RecvStream>, fault: &ActiveFault) {
+        // an answer before the end of the request would make the request fail with another error
+        let _ = read_body(request.into_body()).await;
+        let message = format!("refused by joinder's fault {:?}", fault.name());
+        let _ = self
+            .respond
+            .send_response(unavailable_response(&message), true);
+
+        let description = format!("{} was refused and did not reach etcd", self.describe());
+        self.publish_fault(fault, description);
+        self.set_effect("refused", fault);
+    }
+
+    async fn hold_request(&mut self, fault: &ActiveFault) {
+        let description = format!("{} was held before it reached etcd", self.describe());
+        self.publish_fault(fault, description);
+
+        fault.removed.cancelled().await;
+        self.set_effect("held before etcd saw it", fault);
+    }
+
+    async fn delay_answer(&mut self, fault: &ActiveFault, millis: u64, outcome: &Outcome) {
+        tokio::select! {
+            () = sleep(Duration::from_millis(millis)) => {}
+            () = fault.removed.cancelled() => {}
+        }
+
+        let description = self.describe_answer(outcome, &format!("delayed by {millis} ms"));
+        self.publish_fault(fault, description);
+        self.set_effect("answered late", fault);
+    }
+
+    async fn hold_answer(&mut self, fault: &ActiveFault, outcome: &Outcome) {
+        self.publish_fault(fault, self.describe_answer(outcome, "held"));
+
+        fault.removed.cancelled().await;
+        self.set_effect("its answer held", fault);
+    }
+
+    /// Leaves kubeadm waiting until it gives up, or the fault ends.
+    async fn drop_answer(&mut self, fault: &ActiveFault, outcome: &Outcome) {
+        self.publish_fault(fault, self.describe_answer(outcome, "dropped"));
+
+        tokio::select! {
+            _ = poll_fn(|context| self.respond.poll_reset(context)) => {}
+            () = fault.removed.cancelled() => self.respond.send_reset(Reason::CANCEL),
+        }
+        self.set_effect("its answer dropped", fault);
+    }
+
+    /// Whether kubeadm has cancelled the call, or exited. Waits a little: a fault that kills kubeadm may end before the proxy has read the
+    /// end of the connection, and etcd would then promote a learner for a kubeadm that is dead.
+    async fn has_kubeadm_given_up(&mut self) -> bool {
+        let reset = poll_fn(|context| self.respond.poll_reset(context));
+        timeout(DISCONNECT_DETECTION_TIME, reset).await.is_ok()
+    }
+
+    fn describe(&self) -> String {
+        format!("{} to {}", self.method, self.context.endpoint)
+    }
+
+    fn describe_answer(&self, outcome: &Outcome, effect: &str) -> String {
+        let result = if outcome.was_executed() {
+            "etcd had carried it out".to_owned()
+        } else {
+            format!("etcd had answered {}", outcome.message)
+        };
+        format!("{}: {result}, and the answer was {effect}", self.describe())
+    }
+
+    fn publish_fault(&self, fault: &ActiveFault, description: String) {
+        (self.context.publish)(CallResult::Disturbed {
+            key: fault.key().to_owned(),
+            how: description,
+            held: matches!(fault.action(), Act::Hold { .. }),
+        });
+    }
+
+    fn set_effect(&mut self, effect: &str, fault: &ActiveFault) {
+        self.fault_effect = Some(format!("{effect} by {:?}", fault.name()));
+    }
 }
 
-fn with(said: &str, more: &str) -> String {
-    if said.is_empty() {
-        more.to_owned()
-    } else {
-        format!("{said}; {more}")
-    }
+fn find_fault(faults: &[ActiveFault], action: Act) -> Option<&ActiveFault> {
+    faults.iter().find(|fault| fault.action() == action)
 }

@@ -1,58 +1,70 @@
 //! Certificates with which kubeadm accepts the proxy as etcd, and etcd accepts it as kubeadm. They are signed by the cluster's etcd CA.
 
-use std::error::Error;
 use std::net::Ipv4Addr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use rustls::{ClientConfig, ServerConfig};
+use thiserror::Error;
 
-use crate::agent::pki::{Authority, Leaf, Usage};
-use crate::agent::tls;
+use crate::agent::file_error::{FileError, read_file};
+use crate::agent::pki::{Authority, Issued, Leaf, PkiError, Usage};
+use crate::agent::tls::{self, Identity, TlsError};
 
-/// HTTP/2, which gRPC clients require.
-const PROTOCOL: &[u8] = b"h2";
+const COMMON_NAME: &str = "joinder-proxy";
+/// gRPC clients require it.
+const HTTP2_PROTOCOL: &[u8] = b"h2";
 
-/// Makes certificates when they are needed: kubeadm fetches the CA during the join, and after a reset it may be another cluster's.
-pub(super) struct Trust(PathBuf);
+#[derive(Debug, Error)]
+pub(super) enum CertificateError {
+    #[error(transparent)]
+    Read(#[from] FileError),
+    #[error(transparent)]
+    Pki(#[from] PkiError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
+}
 
-type Settings = (Arc<ServerConfig>, Arc<ClientConfig>);
+/// The TLS settings for both sides of one connection.
+pub(super) struct ProxyTls {
+    pub(super) as_member: Arc<ServerConfig>,
+    pub(super) as_client: Arc<ClientConfig>,
+}
 
-impl Trust {
-    /// Uses `ca.crt` and `ca.key` in this folder.
-    pub(super) fn of(folder: &Path) -> Self {
-        Self(folder.to_owned())
-    }
+impl ProxyTls {
+    /// Signs new certificates with `ca.crt` and `ca.key` in a folder. They cannot be made in advance: kubeadm fetches the CA during the
+    /// join, and after a reset it may be another cluster's.
+    pub(super) fn issue(ca_dir: &Path, member_address: Ipv4Addr) -> Result<Self, CertificateError> {
+        let ca = read_file(ca_dir.join("ca.crt"))?;
+        let ca_key = read_file(ca_dir.join("ca.key"))?;
+        let authority = Authority::read(&String::from_utf8_lossy(&ca), &ca_key)?;
 
-    /// TLS settings for acting as the member at this address, and as its client.
-    ///
-    /// # Errors
-    /// Why a certificate cannot be made.
-    pub(super) fn at(&self, address: Ipv4Addr) -> Result<Settings, String> {
-        let read = |name: &str| {
-            let path = self.0.join(name);
-            std::fs::read(&path).map_err(|e| format!("{}: {e}", path.display()))
-        };
-        settings(&read("ca.crt")?, &read("ca.key")?, address).map_err(|e| e.to_string())
+        // Go sends no server name when it connects to an address, so each address needs its own certificate
+        let member = authority.issue(&Leaf {
+            addresses: vec![member_address.into()],
+            ..Leaf::new(COMMON_NAME, Usage::Both)
+        })?;
+        let client = authority.issue(&Leaf::new(COMMON_NAME, Usage::Client))?;
+
+        Ok(Self {
+            as_member: Arc::new(server_config(&member)?),
+            as_client: Arc::new(client_config(&ca, &client)?),
+        })
     }
 }
 
-fn settings(ca: &[u8], key: &[u8], address: Ipv4Addr) -> Result<Settings, Box<dyn Error>> {
-    let authority = Authority::read(&String::from_utf8_lossy(ca), key)?;
-    let name = "joinder-proxy";
-    // Go sends no server name when it connects to an address, so each address needs its own certificate
-    let member = authority.issue(&Leaf {
-        addresses: vec![address.into()],
-        ..Leaf::new(name, Usage::Both)
-    })?;
-    let kubeadm = authority.issue(&Leaf::new(name, Usage::Client))?;
-    let (chain, key) = tls::pair(member.cert.as_bytes(), member.key.as_bytes())?;
+fn server_config(issued: &Issued) -> Result<ServerConfig, TlsError> {
+    let identity = Identity::from_pem(issued.cert.as_bytes(), issued.key.as_bytes())?;
     // no client authentication: etcd decides who may connect
-    let mut server = ServerConfig::builder()
+    let mut config = ServerConfig::builder()
         .with_no_client_auth()
-        .with_single_cert(chain, key)?;
-    let mut client = tls::client(ca, kubeadm.cert.as_bytes(), kubeadm.key.as_bytes())?;
-    server.alpn_protocols = vec![PROTOCOL.to_vec()];
-    client.alpn_protocols = vec![PROTOCOL.to_vec()];
-    Ok((Arc::new(server), Arc::new(client)))
+        .with_single_cert(identity.chain, identity.key)?;
+    config.alpn_protocols = vec![HTTP2_PROTOCOL.to_vec()];
+    Ok(config)
+}
+
+fn client_config(ca: &[u8], issued: &Issued) -> Result<ClientConfig, TlsError> {
+    let mut config = tls::authenticated_client(ca, issued.cert.as_bytes(), issued.key.as_bytes())?;
+    config.alpn_protocols = vec![HTTP2_PROTOCOL.to_vec()];
+    Ok(config)
 }

@@ -10,10 +10,11 @@ use crate::sys::lock;
 
 /// A fault for some calls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+// RENAME: CallFault
 pub struct Disturb {
-    /// The fault's key, unique in this proxy.
+    /// Unique in this proxy.
     pub key: String,
-    /// The fault's name.
+    /// The fault's name in the workflow.
     pub id: String,
     /// The name of the call in etcd's API: `MemberAdd`.
     pub method: String,
@@ -23,47 +24,63 @@ pub struct Disturb {
     pub nth: u32,
     /// How many calls are changed, including the first.
     pub times: u32,
-    /// What happens to them.
+    #[serde(rename = "act")]
+    // RENAME: action
     pub act: Act,
+}
+
+impl Disturb {
+    fn matches(&self, method: &str, endpoint: &str) -> bool {
+        let matches_endpoint =
+            self.endpoints.is_empty() || self.endpoints.iter().any(|listed| listed == endpoint);
+        self.method == method && matches_endpoint
+    }
+
+    /// Whether it changes the matching call with this number.
+    fn selects(&self, number: u32) -> bool {
+        number >= self.nth && number - self.nth < self.times
+    }
 }
 
 /// What happens to a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "act", rename_all = "kebab-case")]
+// RENAME: CallAction
 pub enum Act {
     /// etcd executes it, and the answer is dropped: kubeadm waits until it gives up.
     DropAnswer,
     /// etcd's answer is delayed.
     Delay {
-        /// By this many milliseconds.
+        #[serde(rename = "by")]
+        // RENAME: millis
         by: u64,
     },
     /// etcd does not receive it; kubeadm gets gRPC's error `Unavailable`.
     Refuse,
     /// It is held until the fault ends.
     Hold {
-        /// On which side.
+        #[serde(rename = "at")]
+        // RENAME: stage
         at: Side,
     },
 }
 
 impl Act {
-    /// Does it change the answer, and only if etcd has executed the call?
-    fn waits(self) -> bool {
-        matches!(self, Self::DropAnswer | Self::Hold { at: Side::Answer })
-    }
-}
-
-impl Disturb {
-    fn is_about(&self, method: &str, endpoint: &str) -> bool {
-        self.method == method
-            && (self.endpoints.is_empty() || self.endpoints.iter().any(|wanted| wanted == endpoint))
+    /// When a call is counted for a fault with this action.
+    fn counting_stage(self) -> Side {
+        match self {
+            Self::DropAnswer => Side::Answer,
+            Self::Delay { .. } | Self::Refuse => Side::Request,
+            Self::Hold { at: stage } => stage,
+        }
     }
 }
 
 /// A side of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
+#[schemars(rename = "Side")]
+// RENAME: CallStage
 pub enum Side {
     /// Before etcd sees it.
     Request,
@@ -71,64 +88,80 @@ pub enum Side {
     Answer,
 }
 
-/// All faults of the proxy. Clones share them.
-#[derive(Clone, Default)]
-pub(in crate::agent) struct Script(Arc<Mutex<Vec<Entry>>>);
-
 #[derive(Clone)]
-pub(super) struct Entry {
-    pub(super) disturb: Disturb,
-    seen: u32,
-    /// The fault has ended.
-    pub(super) lifted: CancellationToken,
+pub(super) struct ActiveFault {
+    fault: Disturb,
+    matching_calls: u32,
+    /// Cancelled when the fault ends.
+    pub(super) removed: CancellationToken,
 }
 
-impl Script {
-    /// Adds a fault.
-    pub(in crate::agent) fn add(&self, disturb: Disturb) {
-        lock(&self.0).push(Entry {
-            disturb,
-            seen: 0,
-            lifted: CancellationToken::new(),
+impl ActiveFault {
+    pub(super) fn key(&self) -> &str {
+        &self.fault.key
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.fault.id
+    }
+
+    pub(super) fn action(&self) -> Act {
+        self.fault.act
+    }
+
+    fn counts(&self, method: &str, endpoint: &str, stage: Side) -> bool {
+        self.action().counting_stage() == stage && self.fault.matches(method, endpoint)
+    }
+}
+
+/// All faults of the proxy. Clones share them.
+#[derive(Clone, Default)]
+pub(in crate::agent) struct FaultRules(Arc<Mutex<Vec<ActiveFault>>>);
+
+impl FaultRules {
+    pub(in crate::agent) fn add(&self, fault: Disturb) {
+        lock(&self.0).push(ActiveFault {
+            fault,
+            matching_calls: 0,
+            removed: CancellationToken::new(),
         });
     }
 
     /// Ends a fault: calls that it holds continue, and later calls are not changed.
-    pub(in crate::agent) fn lift(&self, key: &str) {
-        lock(&self.0)
-            .extract_if(.., |entry| entry.disturb.key == key)
-            .for_each(|entry| entry.lifted.cancel());
+    pub(in crate::agent) fn remove(&self, key: &str) {
+        for active in lock(&self.0).extract_if(.., |active| active.key() == key) {
+            active.removed.cancel();
+        }
     }
 
     /// Ends all faults.
     pub(super) fn clear(&self) {
-        lock(&self.0)
-            .drain(..)
-            .for_each(|entry| entry.lifted.cancel());
+        for active in lock(&self.0).drain(..) {
+            active.removed.cancel();
+        }
     }
 
-    /// May a fault change the answer to such a call?
-    pub(super) fn waits_for(&self, method: &str, endpoint: &str) -> bool {
+    /// Whether a fault may hold or drop the answer to such a call.
+    pub(super) fn may_change_answer(&self, method: &str, endpoint: &str) -> bool {
         lock(&self.0)
             .iter()
-            .any(|entry| entry.disturb.act.waits() && entry.disturb.is_about(method, endpoint))
+            .any(|active| active.counts(method, endpoint, Side::Answer))
     }
 
-    /// The faults that apply to a call on this side. `Answer`: etcd has executed the call.
-    pub(super) fn strike(&self, method: &str, endpoint: &str, side: Side) -> Vec<Entry> {
-        let mut struck = Vec::new();
-        for entry in &mut *lock(&self.0) {
-            let disturb = &entry.disturb;
-            if disturb.act.waits() != (side == Side::Answer) || !disturb.is_about(method, endpoint)
-            {
+    /// Counts a call at this stage, and returns the faults that apply to it. Count an answer only if etcd has executed the call.
+    pub(super) fn count_call(&self, method: &str, endpoint: &str, stage: Side) -> Vec<ActiveFault> {
+        let mut applying = Vec::new();
+        for active in lock(&self.0).iter_mut() {
+            if !active.counts(method, endpoint, stage) {
                 continue;
             }
-            entry.seen = entry.seen.saturating_add(1);
-            if entry.seen >= disturb.nth && entry.seen - disturb.nth < disturb.times {
-                struck.push(entry.clone());
+
+            active.matching_calls = active.matching_calls.saturating_add(1);
+            if active.fault.selects(active.matching_calls) {
+                applying.push(active.clone());
             }
         }
-        struck
+        applying
     }
 }
 
@@ -136,13 +169,12 @@ impl Script {
 mod tests {
     use super::*;
 
-    fn disturb(id: &str, nth: u32, times: u32, endpoints: &[&str]) -> Disturb {
-        let endpoints = endpoints.iter().map(|text| (*text).to_owned()).collect();
+    fn refuse_member_add(name: &str, nth: u32, times: u32, endpoints: &[&str]) -> Disturb {
         Disturb {
-            key: id.into(),
-            id: id.into(),
+            key: name.into(),
+            id: name.into(),
             method: "MemberAdd".into(),
-            endpoints,
+            endpoints: endpoints.iter().map(ToString::to_string).collect(),
             nth,
             times,
             act: Act::Refuse,
@@ -150,36 +182,35 @@ mod tests {
     }
 
     #[test]
-    fn each_fault_counts_the_calls_that_it_is_about() {
-        let script = Script::default();
-        script.add(disturb("second", 2, 2, &[]));
-        script.add(disturb("there", 1, 1, &["b:2379"]));
-        let met = |method: &str, endpoint: &str| {
-            script
-                .strike(method, endpoint, Side::Request)
-                .into_iter()
-                .map(|struck| struck.disturb.id)
-                .collect::<Vec<_>>()
-        };
-        assert_eq!(met("MemberAdd", "a:2379"), [""; 0]);
-        assert_eq!(met("MemberList", "b:2379"), [""; 0]);
-        assert_eq!(met("MemberAdd", "b:2379"), ["second", "there"]);
-        assert_eq!(met("MemberAdd", "b:2379"), ["second"]);
-        assert_eq!(met("MemberAdd", "b:2379"), [""; 0]);
+    fn each_fault_counts_the_calls_that_it_matches() {
+        let rules = FaultRules::default();
+        rules.add(refuse_member_add("second", 2, 2, &[]));
+        rules.add(refuse_member_add("there", 1, 1, &["b:2379"]));
+
+        for (method, endpoint, expected) in [
+            ("MemberAdd", "a:2379", vec![]),
+            ("MemberList", "b:2379", vec![]),
+            ("MemberAdd", "b:2379", vec!["second", "there"]),
+            ("MemberAdd", "b:2379", vec!["second"]),
+            ("MemberAdd", "b:2379", vec![]),
+        ] {
+            let applying = rules.count_call(method, endpoint, Side::Request);
+            let names: Vec<&str> = applying.iter().map(ActiveFault::name).collect();
+            assert_eq!(names, expected, "{method} to {endpoint}");
+        }
     }
 
     #[test]
-    fn what_is_lifted_lets_go_and_meets_nothing_more() {
-        let script = Script::default();
-        script.add(disturb("held", 1, 5, &[]));
-        let struck = script.strike("MemberAdd", "a:2379", Side::Request);
-        assert!(!struck[0].lifted.is_cancelled());
-        script.lift("held");
-        assert!(struck[0].lifted.is_cancelled());
-        assert!(
-            script
-                .strike("MemberAdd", "a:2379", Side::Request)
-                .is_empty()
-        );
+    fn a_removed_fault_releases_its_calls_and_changes_no_more() {
+        let rules = FaultRules::default();
+        rules.add(refuse_member_add("held", 1, 5, &[]));
+        let before = rules.count_call("MemberAdd", "a:2379", Side::Request);
+        assert!(!before[0].removed.is_cancelled());
+
+        rules.remove("held");
+
+        assert!(before[0].removed.is_cancelled());
+        let after = rules.count_call("MemberAdd", "a:2379", Side::Request);
+        assert!(after.is_empty());
     }
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use tokio::io::{AsyncWriteExt, DuplexStream, duplex};
 use tokio::time::sleep;
 
-use super::call::Tell;
-use super::connection::link;
-use super::fault_rules::{Act, Disturb, Script, Side};
+use super::call::Publisher;
+use super::connection::forward_calls;
+use super::fault_rules::{Act, Disturb, FaultRules, Side};
 use crate::sys::wait::timeout;
 
 const CLIENT_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -33,11 +33,11 @@ pub(crate) fn check_proxy_frames(input: &[u8]) {
     };
     let (from_kubeadm, from_etcd) = frames.split_at(frames.len().min(usize::from(*length)));
     let from_kubeadm = [CLIENT_PREFACE, from_kubeadm].concat();
-    let script = script_with(FAULTS.get(usize::from(*fault % 8)).copied());
+    let rules = rules_with(FAULTS.get(usize::from(*fault % 8)).copied());
 
     let (kubeadm, to_kubeadm) = duplex(BUFFER_BYTES);
     let (etcd, to_etcd) = duplex(BUFFER_BYTES);
-    let ignore_reports: Tell = Arc::new(drop);
+    let ignore_reports: Publisher = Arc::new(drop);
 
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
@@ -48,11 +48,11 @@ pub(crate) fn check_proxy_frames(input: &[u8]) {
         tokio::join!(
             timeout(
                 PROXY_TIMEOUT,
-                link(
+                forward_calls(
                     to_kubeadm,
                     to_etcd,
                     "10.0.0.2:2379",
-                    &script,
+                    &rules,
                     &ignore_reports
                 )
             ),
@@ -63,20 +63,20 @@ pub(crate) fn check_proxy_frames(input: &[u8]) {
     assert!(ended.is_ok(), "the proxy outlives both connections");
 }
 
-fn script_with(fault: Option<Act>) -> Script {
-    let script = Script::default();
-    if let Some(act) = fault {
-        script.add(Disturb {
+fn rules_with(fault: Option<Act>) -> FaultRules {
+    let rules = FaultRules::default();
+    if let Some(action) = fault {
+        rules.add(Disturb {
             key: "f".into(),
             id: "f".into(),
             method: "MemberAdd".into(),
             endpoints: Vec::new(),
             nth: 1,
             times: 1,
-            act,
+            act: action,
         });
     }
-    script
+    rules
 }
 
 async fn send_and_close(mut connection: DuplexStream, frames: &[u8], delay: Duration) {

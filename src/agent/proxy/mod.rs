@@ -1,24 +1,26 @@
 //! A proxy between the node's kubeadm and etcd: reports each call, and drops, delays, refuses or holds those that a fault selects.
 //!
-//! `rules` redirects kubeadm's connections to the proxy, `trust` makes the certificates, `link` handles one connection, `call` one call,
-//! and `script` decides which calls are changed.
+//! `redirect` leads kubeadm's connections to the proxy, `certificates` lets it pass for both sides, and `connection` handles one
+//! connection. `call` applies the faults that `fault_rules` selects to one call, and `forward` passes it on.
 
 mod body;
 mod call;
 mod certificates;
 mod connection;
 mod fault_rules;
+mod forward;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
+mod grpc;
 mod redirect;
 mod serve;
 
 #[cfg(test)]
 mod tests;
 
-pub(super) use body::whole;
-pub(super) use call::status;
-pub(super) use fault_rules::Script;
+pub(super) use body::read_body;
+pub(super) use fault_rules::FaultRules;
 pub use fault_rules::{Act, Disturb, Side};
-pub(super) use redirect::MARK as BYPASS_MARK;
-pub(super) use serve::serve;
+pub(super) use grpc::GrpcStatus;
+pub(super) use redirect::BYPASS_MARK;
+pub(super) use serve::{ProxyError, serve};

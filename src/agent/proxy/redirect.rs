@@ -1,77 +1,79 @@
 //! The `nft` rule that redirects connections from etcd to the proxy. It exists only in the node's network namespace.
 
-use std::process::Stdio;
+use std::io;
+use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use crate::sys::wait::timeout;
+use thiserror::Error;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
+use crate::sys::wait::timeout;
+
 /// The table of the proxy; it contains nothing else.
 const TABLE: &str = "joinder";
-/// The port on which etcd serves clients.
-const ETCD: u16 = 2379;
-/// The mark on the proxy's own connections, so that they are not redirected.
-pub(in crate::agent) const MARK: u32 = 1;
-/// Timeout of one call of `nft`, which waits for the kernel's lock.
-const LIMIT: Duration = Duration::from_secs(10);
+const ETCD_CLIENT_PORT: u16 = 2379;
+/// Connections with this mark are not redirected.
+pub(in crate::agent) const BYPASS_MARK: u32 = 1;
+/// `nft` waits for the kernel's lock.
+const NFT_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Error)]
+pub(in crate::agent) enum NftError {
+    #[error("there is no nft in this image, which redirects kubeadm's calls to the proxy")]
+    NotInstalled,
+    #[error("nft: {0}")]
+    Io(#[source] io::Error),
+    #[error("nft: {stderr}")]
+    Failed { stderr: String },
+    #[error("nft: no answer in time")]
+    TimedOut,
+}
 
 /// Redirects connections to this port, except those to 127.0.0.0/8. First removes what a killed agent may have left.
-///
-/// # Errors
-/// The error of `nft`.
-pub(super) async fn lead_to(port: u16) -> Result<(), String> {
+pub(super) async fn install(port: u16) -> Result<(), NftError> {
     remove().await?;
-    nft(&format!(
+
+    let rules = format!(
         "table ip {TABLE} {{
            chain proxy {{
              type nat hook output priority -100
-             tcp dport {ETCD} ip daddr != 127.0.0.0/8 meta mark != {MARK} counter redirect to :{port}
+             tcp dport {ETCD_CLIENT_PORT} ip daddr != 127.0.0.0/8 meta mark != {BYPASS_MARK} counter redirect to :{port}
            }}
          }}"
-    ))
-    .await
+    );
+    apply_rules(&rules).await
 }
 
 /// Removes the table if it exists.
-///
-/// # Errors
-/// The error of `nft`.
-pub(super) async fn remove() -> Result<(), String> {
+pub(super) async fn remove() -> Result<(), NftError> {
     // add it first: deleting a table that does not exist is an error
-    nft(&format!("add table ip {TABLE}\ndelete table ip {TABLE}\n")).await
+    apply_rules(&format!("add table ip {TABLE}\ndelete table ip {TABLE}\n")).await
 }
 
-async fn nft(rules: &str) -> Result<(), String> {
-    let told = |e: std::io::Error| {
-        if e.kind() == std::io::ErrorKind::NotFound {
-            return "there is no nft in this image, which redirects kubeadm's calls to the proxy"
-                .to_owned();
-        }
-        format!("nft: {e}")
-    };
-    let mut command = Command::new("nft");
-    command
+async fn apply_rules(rules: &str) -> Result<(), NftError> {
+    match timeout(NFT_TIMEOUT, run_nft(rules)).await {
+        Ok(Ok(output)) if output.status.success() => Ok(()),
+        Ok(Ok(output)) => Err(NftError::Failed {
+            stderr: String::from_utf8_lossy(&output.stderr).trim().to_owned(),
+        }),
+        Ok(Err(error)) if error.kind() == io::ErrorKind::NotFound => Err(NftError::NotInstalled),
+        Ok(Err(error)) => Err(NftError::Io(error)),
+        Err(_elapsed) => Err(NftError::TimedOut),
+    }
+}
+
+async fn run_nft(rules: &str) -> io::Result<Output> {
+    let mut child = Command::new("nft")
         .args(["-f", "-"])
         .stdin(Stdio::piped())
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
-        .kill_on_drop(true);
-    let run = async {
-        let mut child = command.spawn().map_err(told)?;
-        if let Some(mut input) = child.stdin.take() {
-            input.write_all(rules.as_bytes()).await.map_err(told)?;
-        }
-        let output = child.wait_with_output().await.map_err(told)?;
-        if output.status.success() {
-            return Ok(());
-        }
-        Err(format!(
-            "nft: {}",
-            String::from_utf8_lossy(&output.stderr).trim()
-        ))
-    };
-    timeout(LIMIT, run)
-        .await
-        .map_err(|_| "nft: no answer in time")?
+        .kill_on_drop(true)
+        .spawn()?;
+
+    if let Some(mut stdin) = child.stdin.take() {
+        stdin.write_all(rules.as_bytes()).await?;
+    }
+    child.wait_with_output().await
 }

@@ -1,140 +1,187 @@
 //! Runs the proxy as a call of the agent: from adding its rule to the end of the last connection.
 
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
-use std::path::Path;
-use std::sync::Arc;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use rustls::pki_types::ServerName;
 use socket2::SockRef;
+use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_util::sync::CancellationToken;
 
-use super::call::Tell;
-use super::certificates::Trust;
-use super::connection::link;
-use super::fault_rules::Script;
-use super::redirect;
+use super::call::Publisher;
+use super::certificates::{CertificateError, ProxyTls};
+use super::connection::forward_calls;
+use super::fault_rules::FaultRules;
+use super::redirect::{self, BYPASS_MARK, NftError};
 use crate::agent::protocol::CallResult;
 use crate::sys::wait::timeout;
 
+/// Where kubeadm keeps etcd's CA.
+const ETCD_CA_DIR: &str = "/etc/kubernetes/pki/etcd";
 /// Timeout for connecting to etcd and for the TLS handshakes. kubeadm gives up earlier.
-const CONNECT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Why the proxy cannot run.
+#[derive(Debug, Error)]
+pub(in crate::agent) enum ProxyError {
+    #[error("cannot listen: {0}")]
+    Listen(#[source] io::Error),
+    #[error("cannot accept: {0}")]
+    Accept(#[source] io::Error),
+    #[error(transparent)]
+    Redirect(#[from] NftError),
+}
+
+/// Why one connection from kubeadm failed.
+#[derive(Debug, Error)]
+pub(super) enum ConnectionError {
+    #[error(transparent)]
+    Connect(io::Error),
+    #[error("no connection in time")]
+    ConnectTimeout,
+    #[error(transparent)]
+    Certificate(#[from] CertificateError),
+    #[error("etcd: {0}")]
+    EtcdHandshake(#[source] io::Error),
+    #[error("kubeadm: {0}")]
+    KubeadmHandshake(#[source] io::Error),
+    #[error("no handshake in time")]
+    HandshakeTimeout,
+    #[error(transparent)]
+    Http2(#[from] h2::Error),
+}
 
 /// Runs the proxy until stopped.
 pub(in crate::agent) async fn serve(
-    pki: &Path,
-    script: Script,
-    publish: Tell,
+    faults: FaultRules,
+    publish: Publisher,
     stop: &CancellationToken,
-) -> Result<(), String> {
-    let told = |e: std::io::Error| format!("cannot listen: {e}");
+) -> Result<(), ProxyError> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
         .await
-        .map_err(told)?;
-    let port = listener.local_addr().map_err(told)?.port();
-    redirect::lead_to(port).await?;
+        .map_err(ProxyError::Listen)?;
+    let port = listener.local_addr().map_err(ProxyError::Listen)?.port();
+    redirect::install(port).await?;
     publish(CallResult::Proxying { port });
-    let ended = tokio::select! {
-        () = stop.cancelled() => Ok(()),
-        Err(e) = accept(&listener, Arc::new(Trust::of(&pki.join("etcd"))), &script, &publish) => Err(format!("cannot accept: {e}")),
+
+    let proxy = Proxy {
+        ca_dir: ETCD_CA_DIR.into(),
+        faults,
+        publish,
     };
+    let served = tokio::select! {
+        () = stop.cancelled() => Ok(()),
+        Err(error) = proxy.accept_connections(&listener) => Err(ProxyError::Accept(error)),
+    };
+
     // first remove the rule, so that new connections go to etcd itself; open ones end with their tasks
     let removed = redirect::remove().await;
-    script.clear();
-    ended.and(removed)
+    proxy.faults.clear();
+    served?;
+    Ok(removed?)
 }
 
-async fn accept(
-    listener: &TcpListener,
-    trust: Arc<Trust>,
-    script: &Script,
-    publish: &Tell,
-) -> std::io::Result<()> {
-    let mut links = JoinSet::new();
-    loop {
-        tokio::select! {
-            accepted = listener.accept() => {
-                let (stream, _) = accepted?;
-                let (trust, script, publish) = (trust.clone(), script.clone(), publish.clone());
-                links.spawn(async move {
-                    let Some(address) = meant_for(&stream) else { return };
-                    if let Err(why) = carry(stream, address, &trust, &script, &publish).await {
-                        publish(CallResult::Unproxied { endpoint: address.to_string(), why });
-                    }
-                });
+/// What all connections share.
+#[derive(Clone)]
+pub(super) struct Proxy {
+    pub(super) ca_dir: PathBuf,
+    pub(super) faults: FaultRules,
+    pub(super) publish: Publisher,
+}
+
+impl Proxy {
+    async fn accept_connections(&self, listener: &TcpListener) -> io::Result<()> {
+        let mut connections = JoinSet::new();
+        loop {
+            tokio::select! {
+                accepted = listener.accept() => {
+                    let (kubeadm, _) = accepted?;
+                    connections.spawn(self.clone().handle_connection(kubeadm));
+                }
+                Some(_) = connections.join_next() => {}
             }
-            Some(_) = links.join_next() => {}
         }
+    }
+
+    async fn handle_connection(self, kubeadm: TcpStream) {
+        let Some(member) = original_destination(&kubeadm) else {
+            return;
+        };
+
+        if let Err(error) = self.forward_to_member(kubeadm, member).await {
+            (self.publish)(CallResult::Unproxied {
+                endpoint: member.to_string(),
+                why: error.to_string(),
+            });
+        }
+    }
+
+    /// Connects to etcd first; if that fails, kubeadm's connection ends too.
+    async fn forward_to_member(
+        &self,
+        kubeadm: TcpStream,
+        member: SocketAddrV4,
+    ) -> Result<(), ConnectionError> {
+        let _ = kubeadm.set_nodelay(true);
+        let etcd = timeout(CONNECT_TIMEOUT, connect_without_redirect(member))
+            .await
+            .map_err(|_| ConnectionError::ConnectTimeout)?
+            .map_err(ConnectionError::Connect)?;
+
+        self.forward_over_tls(kubeadm, etcd, member).await
+    }
+
+    /// Sets up TLS on both sides, then forwards calls.
+    pub(super) async fn forward_over_tls<K, E>(
+        &self,
+        kubeadm: K,
+        etcd: E,
+        member: SocketAddrV4,
+    ) -> Result<(), ConnectionError>
+    where
+        K: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let tls = ProxyTls::issue(&self.ca_dir, *member.ip())?;
+        let name = ServerName::IpAddress(IpAddr::V4(*member.ip()).into());
+
+        let handshakes = async {
+            let etcd = TlsConnector::from(tls.as_client)
+                .connect(name, etcd)
+                .await
+                .map_err(ConnectionError::EtcdHandshake)?;
+            let kubeadm = TlsAcceptor::from(tls.as_member)
+                .accept(kubeadm)
+                .await
+                .map_err(ConnectionError::KubeadmHandshake)?;
+            Ok::<_, ConnectionError>((kubeadm, etcd))
+        };
+        let (kubeadm, etcd) = timeout(CONNECT_TIMEOUT, handshakes)
+            .await
+            .map_err(|_| ConnectionError::HandshakeTimeout)??;
+
+        let endpoint = member.to_string();
+        Ok(forward_calls(kubeadm, etcd, &endpoint, &self.faults, &self.publish).await?)
     }
 }
 
-/// The address that kubeadm wanted to connect to.
-fn meant_for(stream: &TcpStream) -> Option<SocketAddrV4> {
-    SockRef::from(stream)
-        .original_dst_v4()
-        .ok()?
-        .as_socket_ipv4()
+/// The address that kubeadm tried to connect to.
+fn original_destination(stream: &TcpStream) -> Option<SocketAddrV4> {
+    let address = SockRef::from(stream).original_dst_v4().ok()?;
+    address.as_socket_ipv4()
 }
 
-/// Connects to etcd first; if that fails, kubeadm's connection ends too.
-async fn carry(
-    stream: TcpStream,
-    address: SocketAddrV4,
-    trust: &Trust,
-    script: &Script,
-    publish: &Tell,
-) -> Result<(), String> {
-    let told = |e: std::io::Error| e.to_string();
-    let _ = stream.set_nodelay(true);
-    let etcd = timeout(CONNECT, dial(address))
-        .await
-        .map_err(|_| "no connection in time")?
-        .map_err(told)?;
-    join(stream, etcd, address, trust, script, publish).await
-}
-
-async fn dial(address: SocketAddrV4) -> std::io::Result<TcpStream> {
+async fn connect_without_redirect(address: SocketAddrV4) -> io::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
-    SockRef::from(&socket).set_mark(redirect::MARK)?;
+    SockRef::from(&socket).set_mark(BYPASS_MARK)?;
+
     let stream = socket.connect(address.into()).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
-}
-
-/// Sets up TLS on both sides, then forwards calls.
-pub(super) async fn join<C, E>(
-    client: C,
-    etcd: E,
-    address: SocketAddrV4,
-    trust: &Trust,
-    script: &Script,
-    publish: &Tell,
-) -> Result<(), String>
-where
-    C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    E: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let (server, as_client) = trust.at(*address.ip())?;
-    let name = ServerName::IpAddress(IpAddr::V4(*address.ip()).into());
-    let shake = async {
-        let etcd = TlsConnector::from(as_client)
-            .connect(name, etcd)
-            .await
-            .map_err(|e| format!("etcd: {e}"))?;
-        let client = TlsAcceptor::from(server)
-            .accept(client)
-            .await
-            .map_err(|e| format!("kubeadm: {e}"))?;
-        Ok::<_, String>((client, etcd))
-    };
-    let (client, etcd) = timeout(CONNECT, shake)
-        .await
-        .map_err(|_| "no handshake in time")??;
-    link(client, etcd, &address.to_string(), script, publish)
-        .await
-        .map_err(|e| e.to_string())
 }

@@ -1,12 +1,14 @@
 //! Tests the proxy with a minimal etcd, called as kubeadm's client does: HTTP/2, one request, an answer with trailers.
 
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::fs;
+use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use h2::client::SendRequest;
-use h2::{Reason, RecvStream};
+use h2::client::{ResponseFuture, SendRequest};
+use h2::server::SendResponse;
+use h2::{Reason, RecvStream, SendStream};
 use http::{HeaderMap, HeaderValue, Request, Response};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -19,562 +21,577 @@ use tokio::time::Instant;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_util::sync::CancellationToken;
 
-use super::body::{give, whole};
-use super::call::Tell;
-use super::certificates::Trust;
-use super::connection::link;
-use super::fault_rules::{Act, Disturb, Script, Side};
-use super::serve::join;
+use super::body::{read_body, send_chunk};
+use super::call::Publisher;
+use super::certificates::ProxyTls;
+use super::connection::forward_calls;
+use super::fault_rules::{Act, Disturb, FaultRules, Side};
+use super::grpc::method_name;
+use super::serve::Proxy;
 use crate::agent::pki::{Authority, Leaf, Usage};
 use crate::agent::protocol::CallResult;
+use crate::agent::tls::Identity;
 use crate::event::EtcdCall;
+use crate::sys::lock;
 use crate::sys::wait::timeout;
 
 const ENDPOINT: &str = "10.0.0.2:2379";
 /// Longer than any test takes, in virtual time.
-const LONG: Duration = Duration::from_mins(2);
+const TEST_TIMEOUT: Duration = Duration::from_mins(2);
+const BUFFER_BYTES: usize = 64 << 10;
+/// More than an HTTP/2 window, to test that capacity is released.
+const LARGE_MESSAGE: usize = 100_000;
+const SMALL_MESSAGE: usize = 10;
 
-/// The calls that etcd has seen, and when it may answer.
+/// Refuses `MemberRemove`, and echoes all other requests.
 #[derive(Clone, Default)]
-struct Etcd {
-    seen: Arc<Mutex<Vec<String>>>,
+struct FakeEtcd {
+    received: Arc<Mutex<Vec<String>>>,
     /// `MemberPromote` is answered after this is cancelled.
-    promote: CancellationToken,
+    allow_promotion: CancellationToken,
 }
 
-impl Etcd {
-    fn seen(&self) -> Vec<String> {
-        self.seen.lock().expect("not poisoned").clone()
+impl FakeEtcd {
+    fn received(&self) -> Vec<String> {
+        lock(&self.received).clone()
     }
 
-    async fn serve(self, io: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
-        let mut server = h2::server::handshake(io).await.expect("a handshake");
+    async fn wait_for_call(&self) {
+        while self.received().is_empty() {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    async fn serve(self, stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) {
+        let mut server = h2::server::handshake(stream).await.expect("a handshake");
         let mut calls = JoinSet::new();
         while let Some(Ok((request, respond))) = server.accept().await {
-            let this = self.clone();
-            calls.spawn(async move { this.answer(request, respond).await });
+            calls.spawn(self.clone().answer(request, respond));
         }
     }
 
-    async fn answer(
-        self,
-        request: Request<RecvStream>,
-        mut respond: h2::server::SendResponse<Bytes>,
-    ) {
-        let method = request
-            .uri()
-            .path()
-            .rsplit('/')
-            .next()
-            .unwrap_or_default()
-            .to_owned();
-        self.seen.lock().expect("not poisoned").push(method.clone());
-        let status = |code: u32, text: &'static str| {
-            let mut headers = HeaderMap::new();
-            headers.insert("grpc-status", HeaderValue::from(code));
-            headers.insert("grpc-message", HeaderValue::from_static(text));
-            headers
-        };
-        let mut body = request.into_body();
+    async fn answer(self, request: Request<RecvStream>, respond: SendResponse<Bytes>) {
+        let method = method_name(&request);
+        lock(&self.received).push(method.clone());
+
+        let body = request.into_body();
         match method.as_str() {
-            // an answer with headers only, as for an error
-            "MemberRemove" => {
-                whole(body).await.expect("a body");
-                let mut answer = Response::new(());
-                *answer.headers_mut() = status(5, "etcdserver: member not found%0Ahere");
-                respond.send_response(answer, true).expect("sent");
+            "MemberRemove" => refuse_with_headers_only(body, respond).await,
+            "Watch" => self.echo_stream(body, respond).await,
+            "MemberPromote" => {
+                self.allow_promotion.cancelled().await;
+                echo_message(body, respond).await;
             }
-            "Watch" => {
-                let mut to = respond
-                    .send_response(Response::new(()), false)
-                    .expect("sent");
-                while let Some(Ok(piece)) = body.data().await {
-                    let _ = body.flow_control().release_capacity(piece.len());
-                    if give(piece, &mut to).await.is_err() {
-                        break;
-                    }
-                }
-                self.seen
-                    .lock()
-                    .expect("not poisoned")
-                    .push("end of Watch".into());
-                let _ = to.send_trailers(status(0, ""));
-            }
-            _ => {
-                if method == "MemberPromote" {
-                    self.promote.cancelled().await;
-                }
-                let asked = whole(body).await.expect("a body");
-                let mut to = respond
-                    .send_response(Response::new(()), false)
-                    .expect("sent");
-                for piece in asked.data {
-                    give(piece, &mut to).await.expect("given");
-                }
-                let _ = to.send_trailers(status(0, ""));
-            }
-        }
-    }
-}
-
-/// A kubeadm, an etcd, and the proxy between them.
-struct Between {
-    kubeadm: SendRequest<Bytes>,
-    etcd: Etcd,
-    script: Script,
-    said: mpsc::UnboundedReceiver<CallResult>,
-    /// Dropping it ends the client's connection.
-    client: JoinSet<()>,
-    /// The same for etcd's connection.
-    server: JoinSet<()>,
-    _proxy: JoinSet<()>,
-}
-
-fn publish() -> (Tell, mpsc::UnboundedReceiver<CallResult>) {
-    let (to, said) = mpsc::unbounded_channel();
-    (Arc::new(move |what| drop(to.send(what))), said)
-}
-
-impl Between {
-    async fn new(disturbs: &[(&str, &str, Act)]) -> Self {
-        let (near, client) = duplex(64 << 10);
-        let (upstream, far) = duplex(64 << 10);
-        let (etcd, script) = (Etcd::default(), Script::default());
-        for (id, method, act) in disturbs {
-            let (id, method) = ((*id).to_owned(), (*method).to_owned());
-            script.add(Disturb {
-                key: id.clone(),
-                id,
-                method,
-                endpoints: Vec::new(),
-                nth: 1,
-                times: 1,
-                act: *act,
-            });
-        }
-        let (tell, said) = publish();
-        let (mut server, mut proxy) = (JoinSet::new(), JoinSet::new());
-        server.spawn(etcd.clone().serve(far));
-        let ours = script.clone();
-        proxy.spawn(async move {
-            link(client, upstream, ENDPOINT, &ours, &tell)
-                .await
-                .expect("it carries")
-        });
-        let (kubeadm, connection) = h2::client::handshake(near).await.expect("a handshake");
-        let mut client = JoinSet::new();
-        client.spawn(async move { drop(connection.await) });
-        Self {
-            kubeadm,
-            etcd,
-            script,
-            said,
-            client,
-            server,
-            _proxy: proxy,
+            _ => echo_message(body, respond).await,
         }
     }
 
-    /// Makes one call with one message; returns the size of the answer and gRPC's status.
-    async fn call(&self, method: &str) -> Result<(usize, Option<String>), h2::Error> {
-        call(&self.kubeadm, method, 100_000).await
+    async fn echo_stream(&self, mut body: RecvStream, mut respond: SendResponse<Bytes>) {
+        let mut response = respond
+            .send_response(Response::new(()), false)
+            .expect("sent");
+        while let Some(Ok(chunk)) = body.data().await {
+            let _ = body.flow_control().release_capacity(chunk.len());
+            if send_chunk(chunk, &mut response).await.is_err() {
+                break;
+            }
+        }
+
+        lock(&self.received).push("end of Watch".into());
+        let _ = response.send_trailers(status_headers(0, ""));
+    }
+}
+
+async fn refuse_with_headers_only(body: RecvStream, mut respond: SendResponse<Bytes>) {
+    read_body(body).await.expect("a body");
+
+    let mut response = Response::new(());
+    *response.headers_mut() = status_headers(5, "etcdserver: member not found%0Ahere");
+    respond.send_response(response, true).expect("sent");
+}
+
+async fn echo_message(body: RecvStream, mut respond: SendResponse<Bytes>) {
+    let message = read_body(body).await.expect("a body");
+
+    let mut response = respond
+        .send_response(Response::new(()), false)
+        .expect("sent");
+    for chunk in message.chunks {
+        send_chunk(chunk, &mut response).await.expect("sent");
+    }
+    let _ = response.send_trailers(status_headers(0, ""));
+}
+
+fn status_headers(code: u32, message: &'static str) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    headers.insert("grpc-status", HeaderValue::from(code));
+    headers.insert("grpc-message", HeaderValue::from_static(message));
+    headers
+}
+
+/// What kubeadm receives.
+#[derive(Debug, PartialEq)]
+struct Answer {
+    bytes: usize,
+    status: Option<String>,
+}
+
+fn answer(bytes: usize, status: &str) -> Answer {
+    Answer {
+        bytes,
+        status: Some(status.to_owned()),
+    }
+}
+
+#[derive(Clone)]
+struct FakeKubeadm(SendRequest<Bytes>);
+
+impl FakeKubeadm {
+    /// The connection lasts as long as its task in `tasks`.
+    async fn connect(
+        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
+        tasks: &mut JoinSet<()>,
+    ) -> Self {
+        let (sender, connection) = h2::client::handshake(stream).await.expect("a handshake");
+        tasks.spawn(async move { drop(connection.await) });
+        Self(sender)
     }
 
-    async fn said(&mut self) -> CallResult {
-        timeout(LONG, self.said.recv())
-            .await
-            .expect("in time")
-            .expect("more is said")
+    async fn start_call(
+        &self,
+        method: &str,
+    ) -> Result<(ResponseFuture, SendStream<Bytes>), h2::Error> {
+        let url = format!("https://{ENDPOINT}/etcdserverpb.Cluster/{method}");
+        let request = Request::post(url).body(()).expect("a request");
+        self.0.clone().ready().await?.send_request(request, false)
     }
 
-    async fn proxied(&mut self) -> EtcdCall {
+    /// Makes a call with one message of this size.
+    async fn call(&self, method: &str, bytes: usize) -> Result<Answer, h2::Error> {
+        let (response, mut request_body) = self.start_call(method).await?;
+        send_chunk(Bytes::from(vec![7; bytes]), &mut request_body).await?;
+        request_body.send_data(Bytes::new(), true)?;
+
+        let (head, body) = response.await?.into_parts();
+        let body = read_body(body).await?;
+        let headers = body.trailers.unwrap_or(head.headers);
+        let status = headers
+            .get("grpc-status")
+            .and_then(|code| code.to_str().ok());
+        Ok(Answer {
+            bytes: body.chunks.iter().map(Bytes::len).sum(),
+            status: status.map(str::to_owned),
+        })
+    }
+
+    fn call_in_background(&self, method: &'static str) -> JoinSet<Result<Answer, h2::Error>> {
+        let kubeadm = self.clone();
+        let mut task = JoinSet::new();
+        task.spawn(async move { kubeadm.call(method, SMALL_MESSAGE).await });
+        task
+    }
+}
+
+async fn join_call(task: &mut JoinSet<Result<Answer, h2::Error>>) -> Result<Answer, h2::Error> {
+    let joined = timeout(TEST_TIMEOUT, task.join_next())
+        .await
+        .expect("in time");
+    joined.expect("a task").expect("no panic")
+}
+
+/// What the proxy publishes.
+struct Reports(mpsc::UnboundedReceiver<CallResult>);
+
+impl Reports {
+    fn channel() -> (Publisher, Self) {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        (
+            Arc::new(move |report| drop(sender.send(report))),
+            Self(receiver),
+        )
+    }
+
+    async fn next(&mut self) -> CallResult {
+        let report = timeout(TEST_TIMEOUT, self.0.recv()).await.expect("in time");
+        report.expect("another report")
+    }
+
+    async fn next_call(&mut self) -> EtcdCall {
         loop {
-            if let CallResult::Proxied { call } = self.said().await {
+            if let CallResult::Proxied { call } = self.next().await {
                 return call;
             }
         }
     }
 
-    async fn disturbed(&mut self) -> (String, bool) {
-        let said = self.said().await;
-        let CallResult::Disturbed { how, held, .. } = said else {
-            panic!("{said:?}")
-        };
-        (how, held)
+    /// What a fault did, and whether it holds the call.
+    async fn expect_fault(&mut self) -> (String, bool) {
+        match self.next().await {
+            CallResult::Disturbed { how, held, .. } => (how, held),
+            other => panic!("{other:?}"),
+        }
     }
 }
 
-fn request(method: &str) -> Request<()> {
-    Request::post(format!("https://{ENDPOINT}/etcdserverpb.Cluster/{method}"))
-        .body(())
-        .expect("a request")
+/// A kubeadm, an etcd, and the proxy between them.
+struct Fixture {
+    kubeadm: FakeKubeadm,
+    etcd: FakeEtcd,
+    faults: FaultRules,
+    reports: Reports,
+    kubeadm_connection: JoinSet<()>,
+    etcd_connection: JoinSet<()>,
+    _proxy: JoinSet<()>,
 }
 
-async fn call(
-    kubeadm: &SendRequest<Bytes>,
-    method: &str,
-    size: usize,
-) -> Result<(usize, Option<String>), h2::Error> {
-    let (answer, mut to) = kubeadm
-        .clone()
-        .ready()
-        .await?
-        .send_request(request(method), false)?;
-    // more bytes than an HTTP/2 window, to test that capacity is released
-    give(Bytes::from(vec![7; size]), &mut to).await?;
-    to.send_data(Bytes::new(), true)?;
-    let answer = answer.await?;
-    let head = answer.headers().clone();
-    let body = whole(answer.into_body()).await?;
-    let status = body
-        .trailers
-        .as_ref()
-        .unwrap_or(&head)
-        .get("grpc-status")
-        .and_then(|s| s.to_str().ok())
-        .map(str::to_owned);
-    Ok((body.data.iter().map(Bytes::len).sum(), status))
-}
+impl Fixture {
+    async fn new() -> Self {
+        let (kubeadm_end, to_kubeadm) = duplex(BUFFER_BYTES);
+        let (to_etcd, etcd_end) = duplex(BUFFER_BYTES);
 
-#[tokio::test(start_paused = true)]
-async fn calls_go_through_as_they_are_and_are_told_with_their_outcome() {
-    let mut between = Between::new(&[]).await;
-    assert_eq!(
-        between.call("MemberAdd").await.expect("answered"),
-        (100_000, Some("0".into()))
-    );
-    let told = between.proxied().await;
-    assert_eq!(
-        (
-            told.method.as_str(),
-            told.endpoint.as_str(),
-            told.answered,
-            told.disturbed
-        ),
-        ("MemberAdd", ENDPOINT, Some(0), None)
-    );
-    assert!(told.ended >= told.began);
-    assert_eq!(
-        between.call("MemberRemove").await.expect("answered"),
-        (0, Some("5".into()))
-    );
-    let told = between.proxied().await;
-    assert_eq!(
-        (told.answered, told.said.as_str()),
-        (Some(5), "etcdserver: member not found\nhere")
-    );
-}
+        let etcd = FakeEtcd::default();
+        let mut etcd_connection = JoinSet::new();
+        etcd_connection.spawn(etcd.clone().serve(etcd_end));
 
-#[tokio::test(start_paused = true)]
-async fn a_stream_goes_both_ways_and_ends_when_kubeadm_takes_it_back() {
-    let mut between = Between::new(&[]).await;
-    let sent = between
-        .kubeadm
-        .clone()
-        .ready()
-        .await
-        .expect("ready")
-        .send_request(request("Watch"), false);
-    let (answer, mut to) = sent.expect("sent");
-    let mut body = answer
-        .await
-        .expect("an answer before the request's end")
-        .into_body();
-    for _ in 0..3 {
-        give(Bytes::from_static(b"a key"), &mut to)
+        let faults = FaultRules::default();
+        let proxy_faults = faults.clone();
+        let (publish, reports) = Reports::channel();
+        let mut proxy = JoinSet::new();
+        proxy.spawn(async move {
+            forward_calls(to_kubeadm, to_etcd, ENDPOINT, &proxy_faults, &publish)
+                .await
+                .expect("both handshakes succeed");
+        });
+
+        let mut kubeadm_connection = JoinSet::new();
+        let kubeadm = FakeKubeadm::connect(kubeadm_end, &mut kubeadm_connection).await;
+        Self {
+            kubeadm,
+            etcd,
+            faults,
+            reports,
+            kubeadm_connection,
+            etcd_connection,
+            _proxy: proxy,
+        }
+    }
+
+    /// With a fault for the first call of a method.
+    async fn with_fault(name: &str, method: &str, action: Act) -> Self {
+        let fixture = Self::new().await;
+        fixture.faults.add(Disturb {
+            key: name.to_owned(),
+            id: name.to_owned(),
+            method: method.to_owned(),
+            endpoints: Vec::new(),
+            nth: 1,
+            times: 1,
+            act: action,
+        });
+        fixture
+    }
+
+    async fn call(&self, method: &str) -> Answer {
+        self.kubeadm
+            .call(method, LARGE_MESSAGE)
             .await
-            .expect("given");
-        assert_eq!(body.data().await.expect("a piece").expect("whole"), "a key");
+            .expect("answered")
     }
-    to.send_reset(Reason::CANCEL);
-    let told = between.proxied().await;
-    assert_eq!(told.method, "Watch");
-    assert_eq!(between.etcd.seen(), ["Watch", "end of Watch"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_complete_call_that_is_taken_back_is_answered_by_etcd_all_the_same() {
-    let mut between = Between::new(&[]).await;
-    let sent = between
+async fn calls_are_forwarded_unchanged_and_reported_with_their_outcome() {
+    let mut fixture = Fixture::new().await;
+
+    assert_eq!(fixture.call("MemberAdd").await, answer(LARGE_MESSAGE, "0"));
+    let call = fixture.reports.next_call().await;
+    assert_eq!(call.method, "MemberAdd");
+    assert_eq!(call.endpoint, ENDPOINT);
+    assert_eq!(call.answered, Some(0));
+    assert_eq!(call.disturbed, None);
+    assert!(call.ended >= call.began);
+
+    assert_eq!(fixture.call("MemberRemove").await, answer(0, "5"));
+    let call = fixture.reports.next_call().await;
+    assert_eq!(call.answered, Some(5));
+    assert_eq!(call.said, "etcdserver: member not found\nhere");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_goes_both_ways_and_ends_when_kubeadm_cancels_it() {
+    let mut fixture = Fixture::new().await;
+    let (response, mut request_body) = fixture.kubeadm.start_call("Watch").await.expect("sent");
+    let response = response.await.expect("an answer before the request's end");
+
+    let mut body = response.into_body();
+    for _ in 0..3 {
+        send_chunk(Bytes::from_static(b"a key"), &mut request_body)
+            .await
+            .expect("sent");
+        assert_eq!(
+            body.data().await.expect("a chunk").expect("no error"),
+            "a key"
+        );
+    }
+    request_body.send_reset(Reason::CANCEL);
+
+    assert_eq!(fixture.reports.next_call().await.method, "Watch");
+    assert_eq!(fixture.etcd.received(), ["Watch", "end of Watch"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn etcd_answers_a_complete_call_although_kubeadm_has_cancelled_it() {
+    let mut fixture = Fixture::new().await;
+    let (response, mut request_body) = fixture
         .kubeadm
-        .clone()
-        .ready()
+        .start_call("MemberPromote")
         .await
-        .expect("ready")
-        .send_request(request("MemberPromote"), false);
-    let (answer, mut to) = sent.expect("sent");
-    to.send_data(Bytes::from_static(b"id"), true).expect("sent");
-    while between.etcd.seen().is_empty() {
-        tokio::task::yield_now().await;
-    }
-    to.send_reset(Reason::CANCEL);
-    drop(answer);
+        .expect("sent");
+    request_body
+        .send_data(Bytes::from_static(b"id"), true)
+        .expect("sent");
+    fixture.etcd.wait_for_call().await;
+
+    request_body.send_reset(Reason::CANCEL);
+    drop(response);
     // and kubeadm itself has exited too
-    between.client.shutdown().await;
-    between.etcd.promote.cancel();
-    let told = between.proxied().await;
-    assert_eq!(
-        (told.answered, told.said.as_str()),
-        (Some(0), "kubeadm had given up")
-    );
+    fixture.kubeadm_connection.shutdown().await;
+    fixture.etcd.allow_promotion.cancel();
+
+    let call = fixture.reports.next_call().await;
+    assert_eq!(call.answered, Some(0));
+    assert_eq!(call.said, "kubeadm had given up");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dropped_answer_leaves_kubeadm_waiting_though_etcd_has_carried_the_call_out() {
-    let mut between = Between::new(&[("lost", "MemberAdd", Act::DropAnswer)]).await;
-    // kubeadm's timeout of a call
-    let given_up = timeout(Duration::from_secs(2), between.call("MemberAdd")).await;
-    assert!(given_up.is_err(), "{given_up:?}");
-    let (how, held) = between.disturbed().await;
+async fn a_dropped_answer_leaves_kubeadm_waiting_although_etcd_has_executed_the_call() {
+    const KUBEADM_TIMEOUT: Duration = Duration::from_secs(2);
+    let mut fixture = Fixture::with_fault("lost", "MemberAdd", Act::DropAnswer).await;
+
+    let result = timeout(KUBEADM_TIMEOUT, fixture.call("MemberAdd")).await;
+    assert!(result.is_err(), "{result:?}");
+
+    let (description, is_held) = fixture.reports.expect_fault().await;
     assert_eq!(
-        how,
+        description,
         "MemberAdd to 10.0.0.2:2379: etcd had carried it out, and the answer was dropped"
     );
-    assert!(!held);
-    let told = between.proxied().await;
+    assert!(!is_held);
+    let call = fixture.reports.next_call().await;
+    assert_eq!(call.answered, Some(0));
     assert_eq!(
-        (told.answered, told.disturbed.as_deref()),
-        (Some(0), Some("its answer dropped by \"lost\""))
+        call.disturbed.as_deref(),
+        Some("its answer dropped by \"lost\"")
     );
-    assert!(
-        between.call("MemberAdd").await.is_ok(),
-        "the second one is left alone"
-    );
-    assert_eq!(between.etcd.seen(), ["MemberAdd", "MemberAdd"]);
+
+    let second = fixture.kubeadm.call("MemberAdd", LARGE_MESSAGE).await;
+    assert!(second.is_ok(), "the second one is left alone");
+    assert_eq!(fixture.etcd.received(), ["MemberAdd", "MemberAdd"]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_is_an_error_is_none_that_can_be_lost() {
-    let mut between = Between::new(&[("lost", "MemberRemove", Act::DropAnswer)]).await;
-    assert_eq!(
-        between.call("MemberRemove").await.expect("answered"),
-        (0, Some("5".into()))
-    );
-    let told = between.proxied().await;
-    assert_eq!(
-        (told.answered, told.disturbed),
-        (Some(5), None),
-        "etcd has not executed the call"
-    );
+async fn an_error_of_etcd_is_not_dropped() {
+    let mut fixture = Fixture::with_fault("lost", "MemberRemove", Act::DropAnswer).await;
+
+    assert_eq!(fixture.call("MemberRemove").await, answer(0, "5"));
+
+    let call = fixture.reports.next_call().await;
+    assert_eq!(call.answered, Some(5));
+    assert_eq!(call.disturbed, None, "etcd has not executed the call");
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_delay_holds_the_answer_back_for_just_that_time() {
-    let mut between = Between::new(&[("late", "MemberAdd", Act::Delay { by: 1500 })]).await;
-    let began = Instant::now();
-    assert_eq!(
-        between.call("MemberAdd").await.expect("answered"),
-        (100_000, Some("0".into()))
-    );
-    assert!(
-        began.elapsed() >= Duration::from_millis(1500)
-            && began.elapsed() < Duration::from_millis(1600),
-        "{:?}",
-        began.elapsed()
-    );
-    assert_eq!(
-        between.proxied().await.disturbed.as_deref(),
-        Some("answered late by \"late\"")
-    );
+    let mut fixture = Fixture::with_fault("late", "MemberAdd", Act::Delay { by: 1500 }).await;
+    let start = Instant::now();
+
+    assert_eq!(fixture.call("MemberAdd").await, answer(LARGE_MESSAGE, "0"));
+
+    let elapsed = start.elapsed();
+    assert!((1500..1600).contains(&elapsed.as_millis()), "{elapsed:?}");
+    let call = fixture.reports.next_call().await;
+    assert_eq!(call.disturbed.as_deref(), Some("answered late by \"late\""));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_refused_call_does_not_reach_etcd() {
-    let mut between = Between::new(&[("no", "MemberAdd", Act::Refuse)]).await;
-    assert_eq!(
-        between.call("MemberAdd").await.expect("an answer"),
-        (0, Some("14".into()))
-    );
-    assert_eq!(between.etcd.seen(), [""; 0]);
-    let told = between.proxied().await;
-    assert_eq!(
-        (told.answered, told.disturbed.as_deref()),
-        (None, Some("refused by \"no\""))
-    );
+    let mut fixture = Fixture::with_fault("no", "MemberAdd", Act::Refuse).await;
+
+    assert_eq!(fixture.call("MemberAdd").await, answer(0, "14"));
+
+    assert_eq!(fixture.etcd.received(), [""; 0]);
+    let call = fixture.reports.next_call().await;
+    assert_eq!(call.answered, None);
+    assert_eq!(call.disturbed.as_deref(), Some("refused by \"no\""));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_held_call_stands_still_on_its_side_until_it_is_let_go() {
-    for (at, reached) in [(Side::Request, false), (Side::Answer, true)] {
-        let mut between = Between::new(&[("held", "MemberAdd", Act::Hold { at })]).await;
-        let kubeadm = between.kubeadm.clone();
-        let mut calls = JoinSet::new();
-        calls.spawn(async move { call(&kubeadm, "MemberAdd", 10).await });
-        let (how, held) = between.disturbed().await;
-        assert!(held, "{how}");
-        assert_eq!(!between.etcd.seen().is_empty(), reached, "{at:?}: {how}");
-        assert!(
-            timeout(Duration::from_mins(1), calls.join_next())
-                .await
-                .is_err(),
-            "the call is held"
-        );
-        between.script.lift("held");
-        let answer = timeout(LONG, calls.join_next())
-            .await
-            .expect("let go")
-            .expect("one")
-            .expect("no panic");
-        assert_eq!(answer.expect("answered"), (10, Some("0".into())), "{at:?}");
-        assert_eq!(between.proxied().await.answered, Some(0));
+async fn a_held_call_waits_at_its_stage_until_the_fault_ends() {
+    for (stage, reaches_etcd) in [(Side::Request, false), (Side::Answer, true)] {
+        let mut fixture = Fixture::with_fault("held", "MemberAdd", Act::Hold { at: stage }).await;
+        let mut call = fixture.kubeadm.call_in_background("MemberAdd");
+
+        let (description, is_held) = fixture.reports.expect_fault().await;
+        assert!(is_held, "{description}");
+        let has_reached_etcd = !fixture.etcd.received().is_empty();
+        assert_eq!(has_reached_etcd, reaches_etcd, "{stage:?}: {description}");
+        let early_result = timeout(Duration::from_mins(1), call.join_next()).await;
+        assert!(early_result.is_err(), "the call is held");
+
+        fixture.faults.remove("held");
+
+        let result = join_call(&mut call).await.expect("answered");
+        assert_eq!(result, answer(SMALL_MESSAGE, "0"), "{stage:?}");
+        assert_eq!(fixture.reports.next_call().await.answered, Some(0));
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_call_whose_kubeadm_died_while_it_was_held_does_not_reach_etcd() {
-    let mut between = Between::new(&[("held", "MemberAdd", Act::Hold { at: Side::Request })]).await;
-    let kubeadm = between.kubeadm.clone();
-    let mut calls = JoinSet::new();
-    calls.spawn(async move { call(&kubeadm, "MemberAdd", 10).await });
-    between.disturbed().await;
+    let hold = Act::Hold { at: Side::Request };
+    let mut fixture = Fixture::with_fault("held", "MemberAdd", hold).await;
+    let mut task = fixture.kubeadm.call_in_background("MemberAdd");
+    fixture.reports.expect_fault().await;
+
     // no `await` in between: the proxy cannot have read the end of the connection before the call is released
-    between.client.abort_all();
-    calls.abort_all();
-    between.script.lift("held");
-    let told = between.proxied().await;
-    assert_eq!(
-        (told.answered, told.said.as_str()),
-        (None, "etcd did not see it: kubeadm had given up")
-    );
-    assert_eq!(between.etcd.seen(), [""; 0]);
+    fixture.kubeadm_connection.abort_all();
+    task.abort_all();
+    fixture.faults.remove("held");
+
+    let call = fixture.reports.next_call().await;
+    assert_eq!(call.answered, None);
+    assert_eq!(call.said, "etcd did not see it: kubeadm had given up");
+    assert_eq!(fixture.etcd.received(), [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_etcd_that_goes_away_ends_kubeadms_connection_and_no_call_is_called_answered() {
-    let mut between = Between::new(&[]).await;
-    let kubeadm = between.kubeadm.clone();
-    let mut calls = JoinSet::new();
-    calls.spawn(async move { call(&kubeadm, "MemberPromote", 10).await });
-    while between.etcd.seen().is_empty() {
-        tokio::task::yield_now().await;
-    }
-    between.server.shutdown().await;
-    let told = between.proxied().await;
-    assert_eq!(
-        (told.method.as_str(), told.answered),
-        ("MemberPromote", None)
-    );
-    let ended = timeout(LONG, calls.join_next())
-        .await
-        .expect("in time")
-        .expect("one")
-        .expect("no panic");
+async fn an_etcd_that_goes_away_ends_kubeadms_connection_and_leaves_the_call_unanswered() {
+    let mut fixture = Fixture::new().await;
+    let mut task = fixture.kubeadm.call_in_background("MemberPromote");
+    fixture.etcd.wait_for_call().await;
+
+    fixture.etcd_connection.shutdown().await;
+
+    let call = fixture.reports.next_call().await;
+    assert_eq!(call.method, "MemberPromote");
+    assert_eq!(call.answered, None);
+    let result = join_call(&mut task).await;
     assert!(
-        ended.as_ref().is_err_and(|e| !e.is_reset()),
-        "the connection ends, as it would without a proxy: {ended:?}"
+        result.as_ref().is_err_and(|error| !error.is_reset()),
+        "the connection ends, as it would without a proxy: {result:?}"
     );
 }
 
-/// A server or client that trusts this CA and has a certificate signed by it.
-fn roots(ca: &str) -> RootCertStore {
+fn trust_only(authority: &Authority) -> RootCertStore {
+    let ca = CertificateDer::from_pem_slice(authority.cert().as_bytes()).expect("PEM");
     let mut roots = RootCertStore::empty();
-    roots
-        .add(CertificateDer::from_pem_slice(ca.as_bytes()).expect("PEM"))
-        .expect("a CA");
+    roots.add(ca).expect("a CA");
     roots
 }
 
-#[tokio::test]
-async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let (authority, own) = Authority::make("etcd-ca").expect("a CA");
-    let trust = Trust::of(folder.path());
-    let address = Ipv4Addr::new(10, 0, 0, 2);
-    assert!(
-        trust.at(address).is_err_and(|why| why.contains("ca.crt")),
-        "the error names the missing file"
-    );
-    std::fs::write(folder.path().join("ca.crt"), &own.cert).expect("written");
-    std::fs::write(folder.path().join("ca.key"), &own.key).expect("written");
-
+/// Requires a client certificate, as etcd does with client-cert-auth.
+fn etcd_acceptor(authority: &Authority, address: Ipv4Addr) -> TlsAcceptor {
     let leaf = Leaf {
         addresses: vec![address.into()],
         ..Leaf::new("member", Usage::Both)
     };
     let issued = authority.issue(&leaf).expect("signed");
-    let chain = vec![CertificateDer::from_pem_slice(issued.cert.as_bytes()).expect("PEM")];
-    let key = rustls::pki_types::PrivateKeyDer::from_pem_slice(issued.key.as_bytes()).expect("PEM");
-    // as etcd does with client-cert-auth
-    let clients = WebPkiClientVerifier::builder(Arc::new(roots(&own.cert)))
+    let identity = Identity::from_pem(issued.cert.as_bytes(), issued.key.as_bytes()).expect("PEM");
+
+    let verifier = WebPkiClientVerifier::builder(Arc::new(trust_only(authority)))
         .build()
         .expect("a verifier");
-    let mut server = ServerConfig::builder()
-        .with_client_cert_verifier(clients)
-        .with_single_cert(chain, key)
+    let mut config = ServerConfig::builder()
+        .with_client_cert_verifier(verifier)
+        .with_single_cert(identity.chain, identity.key)
         .expect("a server");
-    server.alpn_protocols = vec![b"h2".to_vec()];
-    let mut client = ClientConfig::builder()
-        .with_root_certificates(roots(&own.cert))
-        .with_no_client_auth();
-    client.alpn_protocols = vec![b"h2".to_vec()];
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    TlsAcceptor::from(Arc::new(config))
+}
 
-    let (near, at_proxy) = duplex(64 << 10);
-    let (upstream, far) = duplex(64 << 10);
-    let (tell, mut said) = publish();
+fn kubeadm_connector(authority: &Authority) -> TlsConnector {
+    let mut config = ClientConfig::builder()
+        .with_root_certificates(trust_only(authority))
+        .with_no_client_auth();
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    TlsConnector::from(Arc::new(config))
+}
+
+#[test]
+fn a_missing_ca_is_named() {
+    let ca_dir = tempfile::tempdir().expect("a folder");
+    let result = ProxyTls::issue(ca_dir.path(), Ipv4Addr::new(10, 0, 0, 2));
+    assert!(result.is_err_and(|error| error.to_string().contains("ca.crt")));
+}
+
+#[tokio::test]
+async fn kubeadm_takes_the_proxy_for_etcd_and_etcd_takes_it_for_a_client() {
+    let member: SocketAddrV4 = ENDPOINT.parse().expect("an address");
+    let (authority, ca) = Authority::make("etcd-ca").expect("a CA");
+    let ca_dir = tempfile::tempdir().expect("a folder");
+    fs::write(ca_dir.path().join("ca.crt"), &ca.cert).expect("written");
+    fs::write(ca_dir.path().join("ca.key"), &ca.key).expect("written");
+
+    let (kubeadm_end, to_kubeadm) = duplex(BUFFER_BYTES);
+    let (to_etcd, etcd_end) = duplex(BUFFER_BYTES);
     let mut tasks = JoinSet::new();
+    let acceptor = etcd_acceptor(&authority, *member.ip());
     tasks.spawn(async move {
-        let io = TlsAcceptor::from(Arc::new(server))
-            .accept(far)
+        let stream = acceptor
+            .accept(etcd_end)
             .await
             .expect("etcd lets the proxy in");
-        Etcd::default().serve(io).await;
+        FakeEtcd::default().serve(stream).await;
     });
+
+    let (publish, mut reports) = Reports::channel();
+    let proxy = Proxy {
+        ca_dir: ca_dir.path().to_owned(),
+        faults: FaultRules::default(),
+        publish,
+    };
     tasks.spawn(async move {
-        let script = Script::default();
-        let _ = join(
-            at_proxy,
-            upstream,
-            SocketAddrV4::new(address, 2379),
-            &trust,
-            &script,
-            &tell,
-        )
-        .await;
+        let _ = proxy.forward_over_tls(to_kubeadm, to_etcd, member).await;
     });
-    let name = ServerName::IpAddress(std::net::IpAddr::V4(address).into());
-    let io = TlsConnector::from(Arc::new(client))
-        .connect(name, near)
+
+    let name = ServerName::IpAddress(IpAddr::V4(*member.ip()).into());
+    let stream = kubeadm_connector(&authority)
+        .connect(name, kubeadm_end)
         .await
         .expect("kubeadm trusts the proxy");
-    let (kubeadm, connection) = h2::client::handshake(io).await.expect("a handshake");
-    tasks.spawn(async move { drop(connection.await) });
-    assert_eq!(
-        call(&kubeadm, "Status", 10).await.expect("answered"),
-        (10, Some("0".into()))
-    );
-    let first = timeout(LONG, said.recv())
-        .await
-        .expect("in time")
-        .expect("told");
-    assert!(
-        matches!(first, CallResult::Proxied { call } if call.method == "Status" && call.answered == Some(0))
-    );
+    let kubeadm = FakeKubeadm::connect(stream, &mut tasks).await;
+    let result = kubeadm.call("Status", SMALL_MESSAGE).await;
+
+    assert_eq!(result.expect("answered"), answer(SMALL_MESSAGE, "0"));
+    let CallResult::Proxied { call } = reports.next().await else {
+        panic!("the first report is not the call");
+    };
+    assert_eq!(call.method, "Status");
+    assert_eq!(call.answered, Some(0));
 }
 
 /// Prints how much time the proxy adds to a call: `cargo test --lib proxy::tests::cost -- --ignored --nocapture`.
 #[tokio::test]
 #[ignore = "a measurement that cannot fail"]
+#[expect(clippy::print_stderr, reason = "it is what this is for")]
 async fn cost() {
-    const CALLS: u32 = 2000;
-    let (near, far) = duplex(64 << 10);
+    let (kubeadm_end, etcd_end) = duplex(BUFFER_BYTES);
     let mut tasks = JoinSet::new();
-    tasks.spawn(Etcd::default().serve(far));
-    let (direct, connection) = h2::client::handshake(near).await.expect("a handshake");
-    tasks.spawn(async move { drop(connection.await) });
-    let between = Between::new(&[]).await;
-    let mut took = Vec::new();
-    for kubeadm in [&direct, &between.kubeadm] {
-        let began = Instant::now();
-        for _ in 0..CALLS {
-            call(kubeadm, "MemberList", 100).await.expect("answered");
-        }
-        took.push(began.elapsed() / CALLS);
+    tasks.spawn(FakeEtcd::default().serve(etcd_end));
+    let without_proxy = FakeKubeadm::connect(kubeadm_end, &mut tasks).await;
+    let fixture = Fixture::new().await;
+
+    let direct = mean_call_time(&without_proxy).await;
+    let proxied = mean_call_time(&fixture.kubeadm).await;
+    eprintln!("a call takes {direct:?}, {proxied:?} through the proxy");
+}
+
+async fn mean_call_time(kubeadm: &FakeKubeadm) -> Duration {
+    const CALLS: u32 = 2000;
+
+    let start = Instant::now();
+    for _ in 0..CALLS {
+        kubeadm.call("MemberList", 100).await.expect("answered");
     }
-    #[expect(clippy::print_stderr, reason = "it is what this is for")]
-    {
-        eprintln!(
-            "a call takes {:?}, {:?} through the proxy",
-            took[0], took[1]
-        );
-    }
+    start.elapsed() / CALLS
 }

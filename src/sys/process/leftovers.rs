@@ -2,88 +2,85 @@
 
 use std::fs;
 
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-
 use crate::sys::proc;
 
 /// Marks everything that a program starts, even if it changes its group, session or parent.
-pub(super) const MARK: &str = "JOINDER_TASK";
-/// Maximum length of a displayed command line.
-const SHOWN: usize = 120;
+pub(super) const MARK_VARIABLE: &str = "JOINDER_TASK";
+/// In characters.
+const MAX_COMMAND_LINE_LENGTH: usize = 120;
 
-/// Identifies the processes of one program.
+/// Identifies the processes that one program has started.
 #[derive(Clone, Debug)]
-pub(super) struct Kin {
+pub(super) struct Descendants {
     /// The program's process id, which is also its group's.
-    pub(super) leader: i32,
-    /// The value of [`MARK`]; empty to use only the group.
-    pub(super) mark: String,
+    pub(super) leader: Option<i32>,
+    /// The value of [`MARK_VARIABLE`]; `None` to use only the group.
+    pub(super) mark: Option<String>,
 }
 
-impl Kin {
-    /// All running processes that belong to the program, without the program itself. A zombie does not count: it has ended, but its parent
-    /// has not read its exit status yet.
-    pub(super) fn others(&self) -> Vec<i32> {
+impl Descendants {
+    /// All that are running, without the program itself. A zombie does not count.
+    pub(super) fn find(&self) -> Vec<i32> {
         let Ok(entries) = fs::read_dir("/proc") else {
             return Vec::new();
         };
-        let pids = entries
+
+        entries
             .flatten()
-            .filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
-        pids.filter(|pid| *pid != self.leader && self.owns(*pid))
+            .filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+            .filter(|pid| self.includes(*pid))
             .collect()
     }
 
     /// Those that have left the process group.
-    pub(super) fn outside(&self) -> Vec<i32> {
-        self.others()
-            .into_iter()
-            .filter(|pid| group_of(*pid) != Some(self.leader))
-            .collect()
+    pub(super) fn find_outside_group(&self) -> Vec<i32> {
+        let mut pids = self.find();
+        pids.retain(|pid| process_group(*pid) != self.leader);
+        pids
     }
 
-    fn owns(&self, pid: i32) -> bool {
-        group_of(pid).is_some_and(|group| group == self.leader || self.marked(pid))
-    }
-
-    /// Processes of other users cannot be read and are never ours.
-    fn marked(&self, pid: i32) -> bool {
-        if self.mark.is_empty() {
+    fn includes(&self, pid: i32) -> bool {
+        if Some(pid) == self.leader {
             return false;
         }
-        let wanted = format!("{MARK}={}", self.mark);
-        fs::read(format!("/proc/{pid}/environ")).is_ok_and(|all| {
-            all.split(|byte| *byte == 0)
-                .any(|entry| entry == wanted.as_bytes())
-        })
+        process_group(pid).is_some_and(|group| Some(group) == self.leader || self.is_marked(pid))
+    }
+
+    fn is_marked(&self, pid: i32) -> bool {
+        let Some(mark) = &self.mark else {
+            return false;
+        };
+        // Processes of other users cannot be read, and are never ours.
+        let Ok(environment) = fs::read(format!("/proc/{pid}/environ")) else {
+            return false;
+        };
+
+        let assignment = format!("{MARK_VARIABLE}={mark}");
+        environment
+            .split(|byte| *byte == 0)
+            .any(|entry| entry == assignment.as_bytes())
     }
 }
 
-/// The process group of a running process.
-fn group_of(pid: i32) -> Option<i32> {
-    proc::stat(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?, 2)
-}
-
-/// Sends a signal to processes that were found just before.
-pub(super) fn signal(pids: &[i32], signal: Signal) {
-    for pid in pids {
-        let _ = kill(Pid::from_raw(*pid), signal);
-    }
+/// `None` if the process has ended.
+fn process_group(pid: i32) -> Option<i32> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    Some(proc::parse_running_stat(&stat)?.pgrp)
 }
 
 /// A process as displayed: `4711 (sleep 100)`.
-pub(super) fn named(pid: i32) -> String {
-    let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    let line = String::from_utf8_lossy(&line);
-    let mut text = line
+pub(super) fn describe_process(pid: i32) -> String {
+    let bytes = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+    let text = String::from_utf8_lossy(&bytes);
+    let arguments: Vec<&str> = text
         .split('\0')
-        .filter(|word| !word.is_empty())
-        .collect::<Vec<_>>()
-        .join(" ");
-    if let Some((at, _)) = text.char_indices().nth(SHOWN) {
-        text.truncate(at);
-        text.push('…');
+        .filter(|argument| !argument.is_empty())
+        .collect();
+
+    let mut command_line = arguments.join(" ");
+    if let Some((index, _)) = command_line.char_indices().nth(MAX_COMMAND_LINE_LENGTH) {
+        command_line.truncate(index);
+        command_line.push('…');
     }
-    format!("{pid} ({text})")
+    format!("{pid} ({command_line})")
 }

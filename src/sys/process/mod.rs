@@ -2,10 +2,14 @@
 
 mod leftovers;
 mod lines;
+mod output;
+mod process_tree;
+mod program;
 mod run;
 
 pub use lines::Lines;
-pub use run::{End, Pipe, Program, Ran, follow, run};
+pub use program::{End, Pipe, Program, Ran};
+pub use run::{follow, run};
 
 #[cfg(test)]
 mod tests;

@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::known::{remember, replace_known};
 use super::rules::{MASK, is_ordinary, is_secret_name};
 use super::text::{find_named_values, mask};
 
 /// A copy without secrets; `None` if it has no secret.
+// RENAME: mask_data
 pub fn masked<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
     let mut json = serde_json::to_value(data).ok()?;
     let secret_count = mask_selected(&mut json, &|_| true);
@@ -25,7 +26,9 @@ pub fn masked<T: Serialize + DeserializeOwned>(data: &T) -> Option<T> {
 
 /// Masks only where the type allows any text. A secret may by chance be part of a date, an address or the name of a variant.
 fn mask_free_text<T: Serialize + DeserializeOwned>(data: &T, secret_count: usize) -> Option<T> {
-    let (mut selected, mut result) = (BTreeSet::new(), None);
+    let mut selected = BTreeSet::new();
+    let mut result = None;
+
     for index in 0..secret_count {
         selected.insert(index);
         let mut json = serde_json::to_value(data).ok()?;
@@ -33,7 +36,9 @@ fn mask_free_text<T: Serialize + DeserializeOwned>(data: &T, secret_count: usize
 
         match serde_json::from_value(json) {
             Ok(valid) => result = Some(valid),
-            Err(_) => drop(selected.remove(&index)),
+            Err(_) => {
+                selected.remove(&index);
+            }
         }
     }
     result
@@ -56,6 +61,7 @@ fn mask_selected(json: &mut Value, is_selected: &dyn Fn(usize) -> bool) -> usize
     count
 }
 
+/// Asks `should_mask` once for each secret, always in the same order.
 fn mask_value(json: &mut Value, should_mask: &mut dyn FnMut() -> bool) {
     match json {
         Value::String(text) => {
@@ -67,34 +73,41 @@ fn mask_value(json: &mut Value, should_mask: &mut dyn FnMut() -> bool) {
         }
         // YAML reads a password of digits as a number
         Value::Number(number) if replace_known(&number.to_string()) == MASK && should_mask() => {
-            *json = MASK.into()
+            *json = MASK.into();
         }
-        Value::Array(items) => {
-            for index in find_flag_values(items) {
-                if should_mask() {
-                    items[index] = MASK.into();
-                }
-            }
-            for item in items {
-                mask_value(item, should_mask);
-            }
-        }
-        Value::Object(map) => {
-            for value in map.values_mut() {
-                mask_value(value, should_mask);
-            }
-
-            let secret_keys: Vec<String> = map
-                .keys()
-                .filter(|key| matches!(mask(key), Cow::Owned(_)))
-                .cloned()
-                .collect();
-            for key in secret_keys.into_iter().filter(|_| should_mask()) {
-                let value = map.remove(&key).unwrap_or_default();
-                map.insert(mask(&key).into_owned(), value);
-            }
-        }
+        Value::Array(items) => mask_array(items, should_mask),
+        Value::Object(map) => mask_object(map, should_mask),
         _ => {}
+    }
+}
+
+fn mask_array(items: &mut [Value], should_mask: &mut dyn FnMut() -> bool) {
+    for index in find_flag_values(items) {
+        if should_mask() {
+            items[index] = MASK.into();
+        }
+    }
+
+    for item in items {
+        mask_value(item, should_mask);
+    }
+}
+
+fn mask_object(map: &mut Map<String, Value>, should_mask: &mut dyn FnMut() -> bool) {
+    for value in map.values_mut() {
+        mask_value(value, should_mask);
+    }
+
+    let secret_keys: Vec<String> = map
+        .keys()
+        .filter(|key| matches!(mask(key), Cow::Owned(_)))
+        .cloned()
+        .collect();
+    for key in secret_keys {
+        if should_mask() {
+            let value = map.remove(&key).unwrap_or_default();
+            map.insert(mask(&key).into_owned(), value);
+        }
     }
 }
 

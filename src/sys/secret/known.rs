@@ -9,6 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::rules::{MASK, is_ordinary, is_secret_variable};
+use super::shape::PEM_DASHES;
 use crate::sys::{env, lock};
 
 /// Shorter lines of a secret, such as the brackets of a JSON file, are not masked alone.
@@ -17,7 +18,7 @@ const MIN_LINE_LENGTH: usize = 12;
 /// The longest first, because one secret may contain another.
 type Spellings = BTreeSet<(Reverse<usize>, String)>;
 
-static KNOWN: LazyLock<Mutex<Spellings>> = LazyLock::new(|| {
+static KNOWN_SECRETS: LazyLock<Mutex<Spellings>> = LazyLock::new(|| {
     let secrets = env::all()
         .into_iter()
         .filter(|(name, _)| is_secret_variable(name));
@@ -34,7 +35,7 @@ pub fn remember_variable(name: &str, value: &str) {
 /// Masks a value from now on, unless it is ordinary.
 pub fn remember(value: &str) {
     let spellings = spellings(value);
-    lock(&KNOWN).extend(spellings);
+    lock(&KNOWN_SECRETS).extend(spellings);
 }
 
 /// The ways in which a value gets into a text: as it is, in base64, within quotes, and line by line.
@@ -45,34 +46,34 @@ fn spellings(value: &str) -> Spellings {
     }
 
     let in_double_quotes = format!("{value:?}");
-    let mut all = vec![
+    let mut spellings = vec![
         value.to_owned(),
         STANDARD.encode(value),
         value.replace('\'', r"'\''"),
         in_double_quotes[1..in_double_quotes.len() - 1].to_owned(),
     ];
+    for line in value.lines().map(str::trim) {
+        if is_secret_line(line) {
+            spellings.push(line.to_owned());
+        }
+    }
 
-    // The first and last line of a PEM block must stay, so that other keys are still recognised.
-    let is_secret_line = |line: &&str| {
-        line.len() >= MIN_LINE_LENGTH && !line.starts_with("-----") && !is_ordinary(line)
-    };
-    all.extend(
-        value
-            .lines()
-            .map(str::trim)
-            .filter(is_secret_line)
-            .map(str::to_owned),
-    );
-
-    all.into_iter()
+    spellings
+        .into_iter()
         .map(|spelling| (Reverse(spelling.len()), spelling))
         .collect()
+}
+
+/// Whether one line of a secret is masked when it appears alone.
+fn is_secret_line(line: &str) -> bool {
+    // The first and last line of a PEM block must stay, so that other keys are still recognised.
+    line.len() >= MIN_LINE_LENGTH && !line.starts_with(PEM_DASHES) && !is_ordinary(line)
 }
 
 /// The text without known values.
 pub(crate) fn replace_known(text: &str) -> Cow<'_, str> {
     let mut masked = Cow::Borrowed(text);
-    for (_, secret) in lock(&KNOWN).iter() {
+    for (_, secret) in lock(&KNOWN_SECRETS).iter() {
         if masked.contains(secret.as_str()) {
             masked = Cow::Owned(masked.replace(secret, MASK));
         }

@@ -12,5 +12,7 @@ pub use data::{mask_json, masked, remember_from};
 pub(super) use known::replace_known;
 pub use known::{remember, remember_variable};
 pub use rules::MASK;
-pub(super) use shape::{in_base64, mask_keys_in_line, mask_words};
+pub(super) use shape::{
+    PEM_BEGIN, PEM_DASHES, PEM_END, is_base64_char, mask_keys_in_line, mask_words,
+};
 pub use text::mask;

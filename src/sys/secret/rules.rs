@@ -76,12 +76,10 @@ pub(super) fn is_secret_name(name: &str) -> bool {
     if is_in_capitals(name) {
         return is_secret_variable(name);
     }
-    ends_with_secret(
-        &split_name(name)
-            .iter()
-            .map(String::as_str)
-            .collect::<Vec<_>>(),
-    )
+
+    let words = split_name(name);
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    ends_with_secret(&words)
 }
 
 pub(super) fn is_in_capitals(name: &str) -> bool {
@@ -134,9 +132,9 @@ fn split_name(name: &str) -> Vec<String> {
 pub(super) fn is_ordinary(value: &str) -> bool {
     let is_word = value.bytes().all(|byte| byte.is_ascii_alphabetic())
         || value.bytes().all(|byte| byte.is_ascii_digit());
-    let is_short = value.len() < if is_word { MIN_WORD_LENGTH } else { MIN_LENGTH };
+    let min_length = if is_word { MIN_WORD_LENGTH } else { MIN_LENGTH };
 
-    is_short
+    value.len() < min_length
         || value.split('-').all(is_common_word)
         || is_path(value)
         || value.starts_with("sha256:")

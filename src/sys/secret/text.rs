@@ -10,9 +10,9 @@ use crate::sys::terminal::without_colours;
 
 const QUOTES: [char; 2] = ['"', '\''];
 /// So many letters and digits in a row are no word, if both occur.
-const RANDOM_MIXED_RUN: usize = 8;
+const MIN_MIXED_RANDOM_LENGTH: usize = 8;
 /// So many are no word in any case.
-const RANDOM_RUN: usize = 16;
+const MIN_RANDOM_LENGTH: usize = 16;
 
 /// The text without secrets. It is borrowed if it has none.
 pub fn mask(text: &str) -> Cow<'_, str> {
@@ -46,7 +46,8 @@ fn mask_named_values(text: &str) -> Option<String> {
         return None;
     }
 
-    let (mut masked, mut position) = (String::new(), 0);
+    let mut masked = String::new();
+    let mut position = 0;
     for value in values {
         masked.extend([&text[position..value.start], MASK]);
         position = value.end;
@@ -61,16 +62,12 @@ pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
         return values;
     }
 
-    let is_in_name = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
     let mut position = 0;
-    while let Some(offset) = text[position..].find(is_in_name) {
-        let from_name = &text[position + offset..];
-        let (name, rest) = from_name.split_at(
-            from_name
-                .find(|c| !is_in_name(c))
-                .unwrap_or(from_name.len()),
-        );
+    while let Some(offset) = text[position..].find(is_name_char) {
+        let name_start = position + offset;
+        let rest = text[name_start..].trim_start_matches(is_name_char);
         position = text.len() - rest.len();
+        let name = &text[name_start..position];
 
         if let Some(value) = find_url_password(rest).or_else(|| find_value(name, rest)) {
             values.push(position + value.start..position + value.end);
@@ -80,14 +77,19 @@ pub(super) fn find_named_values(text: &str) -> Vec<Range<usize>> {
     values
 }
 
+fn is_name_char(c: char) -> bool {
+    c.is_ascii_alphanumeric() || c == '_' || c == '-'
+}
+
 /// A quick test that most texts fail.
 fn may_have_named_value(text: &str) -> bool {
-    if !text
+    let has_separator = text
         .bytes()
-        .any(|byte| matches!(byte, b'=' | b':' | b' ' | b'\t'))
-    {
+        .any(|byte| matches!(byte, b'=' | b':' | b' ' | b'\t'));
+    if !has_separator {
         return false;
     }
+
     let lower_case = text.to_ascii_lowercase();
     text.contains('@') || NAME_HINTS.iter().any(|hint| lower_case.contains(hint))
 }
@@ -98,10 +100,14 @@ fn find_url_password(rest: &str) -> Option<Range<usize>> {
         .strip_prefix("://")?
         .split(|c: char| c == '/' || c.is_whitespace() || QUOTES.contains(&c))
         .next()?;
-    let (user, password) = authority.rsplit_once('@')?.0.split_once(':')?;
+    let (user_info, _host) = authority.rsplit_once('@')?;
+    let (user, password) = user_info.split_once(':')?;
+    if password.is_empty() || is_placeholder(password) {
+        return None;
+    }
 
-    let start = "://".len() + user.len() + 1;
-    (!password.is_empty() && !is_placeholder(password)).then_some(start..start + password.len())
+    let start = "://".len() + user.len() + ":".len();
+    Some(start..start + password.len())
 }
 
 /// The secret value at the beginning of `rest`, which follows `name`.
@@ -111,53 +117,75 @@ fn find_value(name: &str, rest: &str) -> Option<Range<usize>> {
     }
 
     let after_name = rest.trim_start_matches(['"', '\'', '\\']);
-    let from_value = match after_name.strip_prefix('=') {
-        Some(assigned) => assigned,
-        None => after_name
-            .strip_prefix(':')
-            .unwrap_or(after_name)
-            .trim_start_matches([' ', '\t']),
-    };
-    let separator = after_name[..after_name.len() - from_value.len()]
-        .chars()
-        .next()?;
-
+    let is_name_quoted = after_name.len() < rest.len();
+    let (separator, from_value) = split_separator(after_name)?;
     let range = delimit_value(from_value)?;
     let value = &from_value[range.clone()];
+
     let is_secret = match separator {
-        '=' => true,
-        ':' => is_in_capitals(name) || rest.len() > after_name.len() || looks_random(value),
-        _ if name.starts_with('-') => {
+        Separator::Equals => true,
+        Separator::Colon => is_in_capitals(name) || is_name_quoted || looks_random(value),
+        Separator::Blank if name.starts_with('-') => {
             looks_random(value) || !(value.starts_with('-') || is_lower_case_word(value))
         }
         // a sentence, or the words of a case's name
-        _ => {
-            value.len() >= RANDOM_RUN
+        Separator::Blank => {
+            value.len() >= MIN_RANDOM_LENGTH
                 && looks_random(value)
                 && !value.trim_end_matches('=').contains('=')
         }
     };
+    if !is_secret || is_placeholder(value) || is_ordinary(value) {
+        return None;
+    }
 
     let offset = rest.len() - from_value.len();
-    (is_secret && !is_placeholder(value) && !is_ordinary(value))
-        .then_some(offset + range.start..offset + range.end)
+    Some(offset + range.start..offset + range.end)
+}
+
+/// What stands between a name and its value.
+enum Separator {
+    Equals,
+    Colon,
+    Blank,
+}
+
+/// The separator at the beginning of a text, and the text after it.
+fn split_separator(text: &str) -> Option<(Separator, &str)> {
+    const BLANKS: [char; 2] = [' ', '\t'];
+
+    if let Some(rest) = text.strip_prefix('=') {
+        Some((Separator::Equals, rest))
+    } else if let Some(rest) = text.strip_prefix(':') {
+        Some((Separator::Colon, rest.trim_start_matches(BLANKS)))
+    } else if text.starts_with(BLANKS) {
+        Some((Separator::Blank, text.trim_start_matches(BLANKS)))
+    } else {
+        None
+    }
 }
 
 /// The value at the beginning of a text, without its quotes.
 fn delimit_value(text: &str) -> Option<Range<usize>> {
     let unescaped = text.trim_start_matches('\\');
     let Some(quote) = unescaped.chars().next().filter(|c| QUOTES.contains(c)) else {
-        let ends_value = |c: char| c.is_whitespace() || "\"'`,;&|\\})]".contains(c);
-        return Some(0..text.find(ends_value).unwrap_or(text.len()));
+        return Some(0..text.find(ends_unquoted_value).unwrap_or(text.len()));
     };
 
-    let start = text.len() - unescaped.len() + 1;
+    let start = text.len() - unescaped.len() + quote.len_utf8();
     let value = text[start..]
         .split([quote, '\n'])
         .next()?
         .trim_end_matches('\\');
     // In `'TOKEN=' x`, the quote ends a word.
-    (!value.starts_with(char::is_whitespace)).then_some(start..start + value.len())
+    if value.starts_with(char::is_whitespace) {
+        return None;
+    }
+    Some(start..start + value.len())
+}
+
+fn ends_unquoted_value(c: char) -> bool {
+    c.is_whitespace() || "\"'`,;&|\\})]".contains(c)
 }
 
 /// A placeholder for a secret: `$TOKEN`, `{{ .env.TOKEN }}`, `<token>`, a mask.
@@ -173,15 +201,21 @@ fn is_lower_case_word(value: &str) -> bool {
 }
 
 fn looks_random(value: &str) -> bool {
-    let is_mixed = |run: &str| {
-        run.contains(|c: char| c.is_ascii_digit())
-            && run.contains(|c: char| c.is_ascii_alphabetic())
-    };
-    let is_random =
-        |run: &str| run.len() >= RANDOM_RUN || (run.len() >= RANDOM_MIXED_RUN && is_mixed(run));
     value
         .split(|c: char| !c.is_ascii_alphanumeric())
-        .any(is_random)
+        .any(is_random_run)
+}
+
+/// Whether these letters and digits in a row cannot be a word.
+fn is_random_run(run: &str) -> bool {
+    let has_digit = run.contains(|c: char| c.is_ascii_digit());
+    let has_letter = run.contains(|c: char| c.is_ascii_alphabetic());
+    let min_length = if has_digit && has_letter {
+        MIN_MIXED_RANDOM_LENGTH
+    } else {
+        MIN_RANDOM_LENGTH
+    };
+    run.len() >= min_length
 }
 
 #[cfg(test)]

@@ -1,0 +1,182 @@
+//! Passes a call to the module that executes it, and sends its last reply.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use thiserror::Error;
+use tokio_util::sync::CancellationToken;
+
+use super::cgroup::{CgroupError, CgroupFs};
+use super::cri::{self, CriError};
+use super::daemon::{self, DaemonError};
+use super::etcd_calls::{self, EtcdCallError};
+use super::etcd_sampler::sample_etcd;
+use super::http_client::{ApiClient, HttpError, HttpResponse, Method};
+use super::inspect::{self, InspectError};
+use super::load::{self, MemberError};
+use super::procfs_reader::ProcFs;
+use super::protocol::{Call, CallResult, Responder};
+use super::proxy::{self, FaultRules, ProxyError};
+use super::spawn::{ProcessError, run_process};
+use super::usage_sampler::{fetch_etcd_metrics, sample_node};
+use crate::sys::clock::Stamp;
+
+/// The host receives its text as [`CallResult::Failed`].
+#[derive(Debug, Error)]
+enum CallError {
+    #[error("cancelled")]
+    Cancelled,
+    #[error("the proxy of etcd's calls: {0}")]
+    Proxy(#[from] ProxyError),
+    #[error(transparent)]
+    Cgroup(#[from] CgroupError),
+    #[error(transparent)]
+    Cri(#[from] CriError),
+    #[error(transparent)]
+    Daemon(#[from] DaemonError),
+    #[error(transparent)]
+    Etcd(#[from] EtcdCallError),
+    #[error(transparent)]
+    Http(#[from] HttpError),
+    #[error(transparent)]
+    Inspect(#[from] InspectError),
+    #[error(transparent)]
+    Load(#[from] MemberError),
+    #[error(transparent)]
+    Process(#[from] ProcessError),
+}
+
+pub(super) struct CallHandler {
+    pub(super) responder: Responder,
+    /// Cancels this call.
+    pub(super) stop: CancellationToken,
+    pub(super) proxy_faults: FaultRules,
+    pub(super) process_grace: Duration,
+}
+
+impl CallHandler {
+    pub(super) async fn handle(&self, call: Call) {
+        let last_reply = match self.execute_until_cancelled(call).await {
+            Ok(result) => result,
+            Err(error) => CallResult::Failed {
+                why: error.to_string(),
+            },
+        };
+        self.responder.send(last_reply);
+    }
+
+    async fn execute_until_cancelled(&self, call: Call) -> Result<CallResult, CallError> {
+        if must_run_to_its_end(&call) {
+            return self.execute(call).await;
+        }
+
+        tokio::select! {
+            // so that what ends immediately is always done
+            biased;
+            result = self.execute(call) => result,
+            () = self.stop.cancelled() => Err(CallError::Cancelled),
+        }
+    }
+
+    /// Returns the last reply.
+    async fn execute(&self, call: Call) -> Result<CallResult, CallError> {
+        let responder = &self.responder;
+        match call {
+            Call::Hello => return Ok(CallResult::hello()),
+            Call::Run { argv, env } => {
+                let exit = run_process(&argv, &env, responder, &self.stop, self.process_grace);
+                return Ok(exit.await?);
+            }
+            Call::Get { server, path } => {
+                let client = ApiClient::admin(Some(&server));
+                return Ok(http_reply(client.request(Method::Get, &path).await?));
+            }
+            Call::Metrics => return Ok(http_reply(fetch_etcd_metrics().await?)),
+            Call::Usage => {
+                let usage = CgroupFs::of_node().node_usage(&ProcFs::of_node())?;
+                return Ok(CallResult::Used { usage });
+            }
+            Call::Members { etcd } => {
+                let members = etcd_calls::read_members(&etcd).await?;
+                return Ok(CallResult::Members { members });
+            }
+            Call::Change { etcd, change } => {
+                return Ok(etcd_calls::change_members(&etcd, &change).await);
+            }
+            Call::Put {
+                etcd,
+                entries,
+                size,
+            } => return Ok(etcd_calls::fill(&etcd, entries, size).await),
+            Call::Kept { etcd, prefix, node } => {
+                let final_read = load::read_final_state(&etcd, &prefix, &node).await?;
+                return Ok(CallResult::Kept { kept: final_read });
+            }
+            Call::Inspect { options } => {
+                let inspection = Box::new(Box::pin(inspect::inspect_node(&options)).await?);
+                return Ok(CallResult::Inspected { inspection });
+            }
+            Call::Reach {
+                urls,
+                etcd,
+                retry_for,
+            } => {
+                let neighbour = inspect::reach_neighbour(&urls, &etcd, retry_for).await?;
+                return Ok(CallResult::Reached { neighbour });
+            }
+
+            // The last reply to the other calls only says that they are done.
+            Call::Cri { socket } => cri::check_ready(&socket).await?,
+            Call::Watch { etcd, every, busy } => sample_etcd(etcd, every, busy, responder).await,
+            Call::Meter { node, every, log } => sample_node(&node, log, every, responder).await,
+            Call::DataHash { etcd, revision } => {
+                let hash = etcd_calls::read_data_hash(&etcd, revision).await?;
+                responder.notice(Stamp::now(), hash);
+            }
+            Call::Spawn { argv, env, log } => daemon::start(&argv, &env, &log).await?,
+            Call::End { program, kill } => {
+                let signal = if kill {
+                    Signal::SIGKILL
+                } else {
+                    Signal::SIGTERM
+                };
+                daemon::end(&program, signal, &self.stop).await?;
+            }
+            Call::Runs { program } => {
+                daemon::find(&program)?;
+            }
+            Call::Proxy => self.run_proxy().await?,
+            Call::Disturb { disturb } => self.proxy_faults.add(disturb),
+            Call::Lift { key } => self.proxy_faults.remove(&key),
+            Call::Load { load } => load::run_client(&load, responder).await,
+            Call::Preload {
+                etcd,
+                prefix,
+                bytes,
+            } => load::preload(&etcd, &prefix, bytes).await?,
+            // the main loop handles it
+            Call::Cancel { .. } => {}
+        }
+        Ok(CallResult::Done)
+    }
+
+    async fn run_proxy(&self) -> Result<(), ProxyError> {
+        let responder = self.responder.clone();
+        let publish = Arc::new(move |result| responder.send(result));
+        proxy::serve(self.proxy_faults.clone(), publish, &self.stop).await
+    }
+}
+
+/// Whether a call must not be dropped when it is cancelled. A process and the proxy have to clean up, and etcd would change the member
+/// list although nobody waits for it.
+fn must_run_to_its_end(call: &Call) -> bool {
+    matches!(call, Call::Run { .. } | Call::Proxy | Call::Change { .. })
+}
+
+fn http_reply(response: HttpResponse) -> CallResult {
+    CallResult::Answer {
+        status: response.status,
+        body: response.body,
+    }
+}

@@ -1,0 +1,70 @@
+//! The address of a member, and the certificates with which to call it.
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+use crate::agent::file_error::{FileError, read_file};
+use crate::agent::pki::{Authority, Leaf, PkiError, Usage};
+
+/// The common name in the client's certificate, which appears in etcd's log.
+const CLIENT_NAME: &str = "joinder";
+
+/// How the node's member is reached.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EtcdAccess {
+    /// `IP:PORT`.
+    pub address: String,
+    /// Path of the CA's certificate.
+    pub ca: String,
+    /// Path of a client's certificate. Default: a new one, signed by the CA and kept in memory, since kubeadm may replace its own
+    /// certificates at any time.
+    pub cert: Option<String>,
+    /// Path of its key; without a certificate, of the CA's.
+    pub key: String,
+}
+
+#[derive(Debug, Error)]
+pub(in crate::agent) enum CredentialsError {
+    /// For example, `kubeadm init` has not written the file yet.
+    #[error(transparent)]
+    Read(#[from] FileError),
+    #[error("{key_path}: {source}")]
+    UnusableAuthority { key_path: String, source: PkiError },
+    #[error(transparent)]
+    Issue(PkiError),
+}
+
+/// The PEM files of an etcd client.
+#[derive(Clone, Debug)]
+pub(in crate::agent) struct Credentials {
+    pub(super) ca: Vec<u8>,
+    pub(super) cert: Vec<u8>,
+    pub(super) key: Vec<u8>,
+}
+
+impl Credentials {
+    /// Reads the files, and signs a certificate if none is named.
+    pub(in crate::agent) fn load(access: &EtcdAccess) -> Result<Self, CredentialsError> {
+        let ca = read_file(&access.ca)?;
+        let key = read_file(&access.key)?;
+        if let Some(cert_path) = &access.cert {
+            let cert = read_file(cert_path)?;
+            return Ok(Self { ca, cert, key });
+        }
+
+        let authority = Authority::read(&String::from_utf8_lossy(&ca), &key).map_err(|source| {
+            CredentialsError::UnusableAuthority {
+                key_path: access.key.clone(),
+                source,
+            }
+        })?;
+        let issued = authority
+            .issue(&Leaf::new(CLIENT_NAME, Usage::Client))
+            .map_err(CredentialsError::Issue)?;
+        Ok(Self {
+            ca,
+            cert: issued.cert.into(),
+            key: issued.key.into(),
+        })
+    }
+}

@@ -1,0 +1,85 @@
+//! Single calls to the node's etcd member, each over a new connection.
+
+use std::time::Duration;
+
+use thiserror::Error;
+
+use super::etcd::{Credentials, CredentialsError, EtcdAccess, EtcdClient, EtcdError, MemberChange};
+use super::protocol::CallResult;
+use crate::event::upstream::etcd::{Failure, REQUEST_TIMEOUT};
+use crate::event::{Member, Notice};
+
+/// kubeadm's etcd clients use 2 s.
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(1);
+/// A hash reads the whole store.
+const HASH_TIMEOUT: Duration = Duration::from_secs(3);
+/// For a write or a change of the member list; longer than etcd's own.
+const WRITE_TIMEOUT: Duration = REQUEST_TIMEOUT.saturating_add(Duration::from_secs(1));
+
+#[derive(Debug, Error)]
+pub(super) enum EtcdCallError {
+    #[error("no certificates for etcd: {0}")]
+    NoCertificates(#[from] CredentialsError),
+    #[error(transparent)]
+    Etcd(#[from] EtcdError),
+}
+
+pub(super) async fn create_client(
+    etcd: &EtcdAccess,
+    call_timeout: Duration,
+) -> Result<EtcdClient, EtcdCallError> {
+    let credentials = Credentials::load(etcd)?;
+    Ok(EtcdClient::new(&etcd.address, &credentials, call_timeout).await?)
+}
+
+pub(super) async fn read_members(etcd: &EtcdAccess) -> Result<Vec<Member>, EtcdCallError> {
+    let client = create_client(etcd, READ_TIMEOUT).await?;
+    Ok(client.linearizable_members().await?)
+}
+
+/// The hash of all data, up to this revision or to the newest one.
+pub(super) async fn read_data_hash(
+    etcd: &EtcdAccess,
+    revision: Option<u64>,
+) -> Result<Notice, EtcdCallError> {
+    let client = create_client(etcd, HASH_TIMEOUT).await?;
+    Ok(client.data_hash(revision).await?)
+}
+
+/// Replies with the new member list, or with a refusal.
+pub(super) async fn change_members(etcd: &EtcdAccess, change: &MemberChange) -> CallResult {
+    let call = async {
+        let client = create_client(etcd, WRITE_TIMEOUT).await?;
+        Ok(client.change_members(change).await?)
+    };
+
+    let result: Result<_, EtcdCallError> = call.await;
+    match result {
+        Ok(members) => CallResult::Members { members },
+        Err(error) => refusal(&error),
+    }
+}
+
+pub(super) async fn fill(etcd: &EtcdAccess, entries: u32, value_size: usize) -> CallResult {
+    let call = async {
+        let client = create_client(etcd, WRITE_TIMEOUT).await?;
+        Ok(client.fill(entries, value_size).await?)
+    };
+
+    let result: Result<_, EtcdCallError> = call.await;
+    match result {
+        Ok(()) => CallResult::Done,
+        Err(error) => refusal(&error),
+    }
+}
+
+fn refusal(error: &EtcdCallError) -> CallResult {
+    let failure = match error {
+        EtcdCallError::NoCertificates(_) => Failure::NotSent,
+        EtcdCallError::Etcd(error) => error.failure,
+    };
+    CallResult::Refused {
+        why: error.to_string(),
+        failure,
+    }
+}

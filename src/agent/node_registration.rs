@@ -1,0 +1,153 @@
+//! Reports how the kubelet registers its node: its certificate, the Node object, and when that is Ready.
+
+use std::fs;
+use std::path::Path;
+use std::time::{Duration, SystemTime};
+
+use jiff::Timestamp;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+use serde_json::Value;
+use tokio::time::sleep;
+
+use super::http_client::{ApiClient, Method};
+use super::protocol::Responder;
+use crate::event::Notice;
+use crate::sys::clock::Stamp;
+
+const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Interval between two requests to the API server while the node is not Ready.
+const NODE_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const KUBELET_CERTIFICATE: &str = "/var/lib/kubelet/pki/kubelet-client-current.pem";
+
+/// A control plane uses its local API server, whose certificate includes this address in joinder's configuration.
+const CONTROL_PLANE_CLIENT: ApiClient<'static> = ApiClient::admin(Some("https://127.0.0.1:6443"));
+/// A worker uses the kubelet's credentials, which can read only its own Node.
+const WORKER_CLIENT: ApiClient<'static> = ApiClient {
+    kubeconfig: "/etc/kubernetes/kubelet.conf",
+    server: None,
+};
+
+/// The next thing to report.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Awaited {
+    Certificate,
+    NodeObject,
+    Readiness,
+}
+
+/// Reports forever, and starts again after each new certificate.
+pub(super) async fn follow_registration(default_name: &str, responder: &Responder) {
+    let mut certificate_written = None;
+    let mut awaited = Awaited::Certificate;
+
+    loop {
+        let written = certificate_link_modified();
+        if written != certificate_written {
+            certificate_written = written;
+            if let Some(time) = written.and_then(|time| Timestamp::try_from(time).ok()) {
+                responder.notice(Stamp::from_wall(time), Notice::KubeletCertificate);
+                awaited = Awaited::NodeObject;
+            }
+        }
+
+        if awaited != Awaited::Certificate
+            && written.is_some()
+            && let Some(body) = fetch_node_object(default_name).await
+        {
+            let now = Stamp::now();
+            if awaited == Awaited::NodeObject {
+                responder.notice(now, Notice::NodeRegistered);
+                awaited = Awaited::Readiness;
+            }
+            if is_ready(&serde_json::from_str(&body).unwrap_or_default()) {
+                responder.notice(now, Notice::NodeReady);
+                awaited = Awaited::Certificate;
+            }
+        }
+
+        let interval = match awaited {
+            Awaited::Certificate => CERTIFICATE_POLL_INTERVAL,
+            Awaited::NodeObject | Awaited::Readiness => NODE_POLL_INTERVAL,
+        };
+        sleep(interval).await;
+    }
+}
+
+/// The link is replaced with each certificate. Before a registration it does not exist.
+fn certificate_link_modified() -> Option<SystemTime> {
+    let link = fs::symlink_metadata(KUBELET_CERTIFICATE).ok()?;
+    link.modified().ok()
+}
+
+/// The JSON of this node's Node object; `None` if it does not exist or cannot be read.
+async fn fetch_node_object(default_name: &str) -> Option<String> {
+    let certificate = fs::read(KUBELET_CERTIFICATE).ok();
+    let name = certificate.as_deref().and_then(node_name_in_certificate);
+    let path = format!("/api/v1/nodes/{}", name.as_deref().unwrap_or(default_name));
+
+    let client = [CONTROL_PLANE_CLIENT, WORKER_CLIENT]
+        .into_iter()
+        .find(|client| Path::new(client.kubeconfig).exists())
+        .unwrap_or(CONTROL_PLANE_CLIENT);
+    let response = client.request(Method::Get, &path).await.ok()?;
+    (response.status == 200).then_some(response.body)
+}
+
+/// The name of the Node object that a kubelet's certificate is for. It need not be the host name.
+fn node_name_in_certificate(pem: &[u8]) -> Option<String> {
+    let der = CertificateDer::from_pem_slice(pem).ok()?;
+    let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
+    let common_name = certificate.subject().iter_common_name().next()?;
+
+    let user = common_name.as_str().ok()?;
+    user.strip_prefix("system:node:").map(str::to_owned)
+}
+
+/// Whether this Node object is Ready.
+// RENAME: is_node_ready
+pub fn is_ready(node: &Value) -> bool {
+    let Some(conditions) = node["status"]["conditions"].as_array() else {
+        return false;
+    };
+    conditions
+        .iter()
+        .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::agent::pki::{Authority, Leaf, Usage};
+
+    fn node_with_ready_status(status: &str) -> Value {
+        json!({"status": {"conditions": [
+            {"type": "DiskPressure", "status": "True"},
+            {"type": "Ready", "status": status},
+        ]}})
+    }
+
+    #[test]
+    fn a_node_is_ready_if_its_condition_says_so() {
+        assert!(is_ready(&node_with_ready_status("True")));
+        assert!(!is_ready(&node_with_ready_status("False")));
+        assert!(!is_ready(&Value::Null));
+        assert!(!is_ready(&json!({})));
+    }
+
+    #[test]
+    fn the_node_object_has_the_name_in_the_kubelets_certificate() {
+        let (authority, _) = Authority::make("kubernetes").expect("generated");
+        let leaf = Leaf::new("system:node:master-02.lab.example", Usage::Client);
+        let issued = authority.issue(&leaf).expect("issued");
+        let pem = issued.cert + &issued.key;
+
+        assert_eq!(
+            node_name_in_certificate(pem.as_bytes()).as_deref(),
+            Some("master-02.lab.example")
+        );
+        assert_eq!(node_name_in_certificate(b""), None);
+    }
+}

@@ -1,0 +1,67 @@
+//! The parts of gRPC that the proxy reads and writes: the method, and the status.
+
+use http::{HeaderMap, HeaderValue, Request, Response};
+
+pub(in crate::agent) struct GrpcStatus {
+    /// `None` if it is missing or invalid.
+    pub(in crate::agent) code: Option<u32>,
+    pub(in crate::agent) message: String,
+}
+
+impl GrpcStatus {
+    pub(in crate::agent) const OK: u32 = 0;
+    const UNAVAILABLE: u32 = 14;
+
+    /// Reads it from trailers, or from the headers of a response without a body.
+    pub(in crate::agent) fn from_headers(headers: &HeaderMap) -> Self {
+        Self {
+            code: header_text(headers, "grpc-status").parse().ok(),
+            message: percent_decode(header_text(headers, "grpc-message")),
+        }
+    }
+}
+
+/// `MemberAdd` for `/etcdserverpb.Cluster/MemberAdd`.
+pub(super) fn method_name<Body>(request: &Request<Body>) -> String {
+    let last_segment = request.uri().path().rsplit('/').next();
+    last_segment.unwrap_or_default().to_owned()
+}
+
+/// A response that has only the status `Unavailable`.
+pub(super) fn unavailable_response(message: &str) -> Response<()> {
+    let mut response = Response::new(());
+    let headers = response.headers_mut();
+    headers.insert("content-type", HeaderValue::from_static("application/grpc"));
+    headers.insert("grpc-status", HeaderValue::from(GrpcStatus::UNAVAILABLE));
+    if let Ok(message) = HeaderValue::from_str(message) {
+        headers.insert("grpc-message", message);
+    }
+    response
+}
+
+/// Empty if the header is missing or not ASCII.
+fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
+    headers
+        .get(name)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default()
+}
+
+/// gRPC's messages have `%0A` for characters that a header cannot contain.
+fn percent_decode(text: &str) -> String {
+    let mut parts = text.split('%');
+    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
+
+    for part in parts {
+        if let Some((digits, rest)) = part.split_at_checked(2)
+            && let Ok(byte) = u8::from_str_radix(digits, 16)
+        {
+            bytes.push(byte);
+            bytes.extend(rest.as_bytes());
+        } else {
+            bytes.push(b'%');
+            bytes.extend(part.as_bytes());
+        }
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}

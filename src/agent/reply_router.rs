@@ -1,0 +1,148 @@
+//! Splits an agent's output into replies, and passes each to the call that it belongs to.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+
+use tokio::sync::mpsc;
+
+use super::protocol::{CallResult, NO_CALL_ID, Reply};
+use crate::sys::lock;
+
+/// The longest line that is accepted from an agent, since a node may be hostile. A list of all pods of a large cluster has
+/// several megabytes.
+pub(super) const MAX_LINE_BYTES: usize = 64 << 20;
+
+/// The beginning of each request and reply, up to the id of its call.
+const ID_PREFIX: &str = r#"{"id":"#;
+
+/// The open calls of one connection. Clones share them.
+#[derive(Clone, Default)]
+pub(super) struct ReplyRouter(Arc<Mutex<Routes>>);
+
+#[derive(Default)]
+struct Routes {
+    callers: HashMap<u64, mpsc::UnboundedSender<CallResult>>,
+    /// Why the connection has ended; the first reason is kept.
+    close_reason: Option<String>,
+    /// Why the last line that belongs to no call could not be read.
+    stray_line_error: Option<String>,
+}
+
+impl ReplyRouter {
+    /// The replies to a new call. They end at once if the connection has ended.
+    pub(super) fn open_call(&self, id: u64) -> mpsc::UnboundedReceiver<CallResult> {
+        let (sender, receiver) = mpsc::unbounded_channel();
+        let mut routes = lock(&self.0);
+        if routes.close_reason.is_none() {
+            routes.callers.insert(id, sender);
+        }
+        receiver
+    }
+
+    /// Returns whether the call was still open.
+    pub(super) fn remove_call(&self, id: u64) -> bool {
+        lock(&self.0).callers.remove(&id).is_some()
+    }
+
+    /// Ends all open calls: no more replies can come.
+    pub(super) fn close(&self, reason: &str) {
+        let reason = reason.trim();
+        let mut routes = lock(&self.0);
+        let reason = match routes.stray_line_error.take() {
+            Some(stray) if reason.is_empty() => stray,
+            Some(stray) => format!("{reason}; {stray}"),
+            None => reason.to_owned(),
+        };
+
+        routes.close_reason.get_or_insert(reason);
+        routes.callers.clear();
+    }
+
+    pub(super) fn close_reason(&self) -> Option<String> {
+        lock(&self.0).close_reason.clone()
+    }
+
+    fn route_line(&self, line: &[u8]) {
+        match serde_json::from_slice::<Reply>(line) {
+            Ok(reply) => self.deliver(reply),
+            Err(error) => self.report_unreadable(line, &error),
+        }
+    }
+
+    fn deliver(&self, reply: Reply) {
+        let id = call_id(&reply);
+        let is_last = reply.said.is_last();
+
+        let mut routes = lock(&self.0);
+        let Some(caller) = routes.callers.get(&id) else {
+            return;
+        };
+        let is_abandoned = caller.send(reply.said).is_err();
+        if is_last || is_abandoned {
+            routes.callers.remove(&id);
+        }
+    }
+
+    /// Fails the call that the line belongs to. The call stays open, so that it is cancelled when its caller gives up.
+    fn report_unreadable(&self, line: &[u8], error: &serde_json::Error) {
+        let reason = format!("cannot read a reply of the agent: {error}");
+        let id = find_call_id(&String::from_utf8_lossy(line));
+
+        let mut routes = lock(&self.0);
+        match id.and_then(|id| routes.callers.get(&id)) {
+            Some(caller) => {
+                let _ = caller.send(CallResult::Failed { why: reason });
+            }
+            None => routes.stray_line_error = Some(reason),
+        }
+    }
+}
+
+/// Assembles lines from the agent's standard output.
+///
+/// tokio-util's `LinesCodec` discards a line that is too long or not UTF-8, and with it the id of the call that has to fail.
+pub(super) struct ReplyDecoder {
+    router: ReplyRouter,
+    line: Vec<u8>,
+}
+
+impl ReplyDecoder {
+    pub(super) fn new(router: ReplyRouter) -> Self {
+        Self {
+            router,
+            line: Vec::new(),
+        }
+    }
+
+    pub(super) fn feed(&mut self, bytes: &[u8]) {
+        for &byte in bytes {
+            if byte == b'\n' {
+                self.router.route_line(&self.line);
+                self.line.clear();
+            } else if self.line.len() < MAX_LINE_BYTES {
+                // a line that is cut off is not valid JSON, so its call fails
+                self.line.push(byte);
+            }
+        }
+    }
+}
+
+fn call_id(reply: &Reply) -> u64 {
+    match &reply.said {
+        // An agent that cannot read a request does not know its id, but quotes the request.
+        CallResult::Failed { why: reason } if reply.id == NO_CALL_ID => {
+            find_call_id(reason).unwrap_or(NO_CALL_ID)
+        }
+        _ => reply.id,
+    }
+}
+
+/// The id of the first request or reply in a text, which need not be valid JSON.
+fn find_call_id(text: &str) -> Option<u64> {
+    let (_, rest) = text.split_once(ID_PREFIX)?;
+    let digits = rest
+        .trim_start()
+        .split(|c: char| !c.is_ascii_digit())
+        .next()?;
+    digits.parse().ok()
+}
