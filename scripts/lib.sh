@@ -90,7 +90,7 @@ build_joinder() {
 joinder_path() { jq -r 'select(.reason == "compiler-artifact" and .target.name == "joinder") | .executable // empty' "$LOGS/joinder.json"; }
 
 # default_version KUBERNETES|ETCD: what `joinder build node-image` builds
-default_version() { sed -n "s/^pub const $1: &str = \"\(.*\)\";$/\1/p" "$ROOT/src/engine/image/default_versions.rs"; }
+default_version() { sed -n "s/^pub const $1: &str = \"\(.*\)\";$/\1/p" "$ROOT/src/image/default_versions.rs"; }
 
 # Where scripts/support/with-empty-engine serves the stand-ins, in its own network namespace.
 export STAND_IN_REGISTRY=127.0.0.1:5000
