@@ -1,9 +1,8 @@
 //! The layout of the sources: which folder may import which, and what belongs in one place only.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// The folders below `src/`, lowest first: each imports only from those above it in this list.
 const FOLDERS: [&str; 22] = [
@@ -35,15 +34,23 @@ const FOLDERS: [&str; 22] = [
 const MAX_LINES: usize = 1_200;
 
 struct Source {
-    /// Below `src/`, `node/boot.rs`.
+    /// Below `src/`, such as `cluster/node/boot.rs`.
     path: String,
     text: String,
 }
 
 impl Source {
-    /// `cluster`; `None` for the files next to the folders.
+    /// The top folder, such as `cluster`; `None` for the files next to the folders.
     fn folder(&self) -> Option<&str> {
         self.path.split_once('/').map(|(folder, _)| folder)
+    }
+
+    /// Such as `cluster::node::boot`.
+    fn module(&self) -> String {
+        self.path
+            .trim_end_matches(".rs")
+            .trim_end_matches("/mod")
+            .replace('/', "::")
     }
 
     fn is_mod(&self) -> bool {
@@ -52,44 +59,107 @@ impl Source {
 
     /// Lines with their numbers, without those that are only a comment.
     fn code(&self) -> impl Iterator<Item = (usize, &str)> {
-        self.text
-            .lines()
-            .enumerate()
-            .map(|(at, line)| (at + 1, line))
-            .filter(|(_, line)| !line.trim_start().starts_with("//"))
+        (1..)
+            .zip(self.text.lines())
+            .filter(|(_, line)| !is_comment(line))
     }
 
-    /// Where `word` stands in its code.
-    fn lines_with<'a>(&'a self, word: &'a str) -> impl Iterator<Item = String> + 'a {
-        self.code()
-            .filter(move |(_, line)| line.contains(word))
-            .map(|(at, line)| format!("src/{}:{at}: {}", self.path, line.trim()))
+    fn quote(&self, number: usize, line: &str) -> String {
+        format!("src/{}:{number}: {}", self.path, line.trim())
     }
+
+    fn quote_lines_with(&self, word: &str) -> Vec<String> {
+        self.code()
+            .filter(|(_, line)| line.contains(word))
+            .map(|(number, line)| self.quote(number, line))
+            .collect()
+    }
+
+    /// The code before the tests, without comments and whitespace.
+    fn compact_code(&self) -> String {
+        let before_tests = self
+            .text
+            .split("#[cfg(test)]\nmod tests")
+            .next()
+            .unwrap_or_default();
+        before_tests
+            .lines()
+            .filter(|line| !is_comment(line))
+            .flat_map(str::split_whitespace)
+            .collect()
+    }
+
+    /// All paths that begin with one of the markers, or follow the marker `use`, written from the crate's root.
+    fn paths_at(&self, markers: &[&str]) -> Vec<String> {
+        let code = self.compact_code();
+        let mut rest = code.as_str();
+        let mut paths = Vec::new();
+        while let Some((offset, marker)) = find_first(rest, markers) {
+            rest = &rest[offset..];
+            if marker == "use" {
+                rest = &rest[marker.len()..];
+            }
+
+            let mut base = self.module();
+            if let Some(path) = rest.strip_prefix("crate::") {
+                base.clear();
+                rest = path;
+            }
+            while let Some(path) = rest.strip_prefix("super::") {
+                base.truncate(base.rfind("::").unwrap_or(0));
+                rest = path;
+            }
+            if !base.is_empty() {
+                base.push_str("::");
+            }
+
+            let tree = leading_path_tree(rest);
+            rest = &rest[tree.len()..];
+            paths.extend(expand_path_tree(&base, tree));
+        }
+        paths
+    }
+}
+
+fn is_comment(line: &str) -> bool {
+    line.trim_start().starts_with("//")
+}
+
+/// The marker that comes first in a text, with its offset.
+fn find_first<'a>(text: &str, markers: &[&'a str]) -> Option<(usize, &'a str)> {
+    markers
+        .iter()
+        .filter_map(|marker| Some((text.find(*marker)?, *marker)))
+        .min()
 }
 
 fn sources() -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let (mut open, mut found) = (vec![root.clone()], Vec::<PathBuf>::new());
-    while let Some(dir) = open.pop() {
+    let mut unread_dirs = vec![root.clone()];
+    let mut files = Vec::new();
+    while let Some(dir) = unread_dirs.pop() {
         for entry in fs::read_dir(&dir).expect("a folder of sources") {
             let path = entry.expect("an entry").path();
             if path.is_dir() {
-                open.push(path);
-            } else if path.extension().is_some_and(|e| e == "rs") {
-                found.push(path);
+                unread_dirs.push(path);
+            } else if path.extension().is_some_and(|extension| extension == "rs") {
+                files.push(path);
             }
         }
     }
-    found.sort();
-    let source = |path: PathBuf| Source {
-        text: fs::read_to_string(&path).expect("UTF-8"),
-        path: path
-            .strip_prefix(&root)
-            .expect("below src")
-            .display()
-            .to_string(),
-    };
-    found.into_iter().map(source).collect()
+    files.sort();
+
+    files
+        .iter()
+        .map(|file| Source {
+            path: file
+                .strip_prefix(&root)
+                .expect("below src")
+                .display()
+                .to_string(),
+            text: fs::read_to_string(file).expect("UTF-8"),
+        })
+        .collect()
 }
 
 /// The folders that a line names by `crate::FOLDER`.
@@ -101,252 +171,255 @@ fn folders_in(line: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-fn none(found: &[String], rule: &str) {
-    let list = found.iter().fold(String::new(), |mut text, line| {
-        let _ = write!(text, "\n  {line}");
-        text
-    });
-    assert!(found.is_empty(), "{rule}{list}");
+fn level_of(folder: &str) -> Option<usize> {
+    FOLDERS.iter().position(|name| *name == folder)
+}
+
+fn assert_no_violations(violations: &[String], rule: &str) {
+    assert!(
+        violations.is_empty(),
+        "{rule}\n  {}",
+        violations.join("\n  ")
+    );
 }
 
 #[test]
 fn a_folder_imports_only_from_lower_ones() {
-    let level = |folder: &str| FOLDERS.iter().position(|name| *name == folder);
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for source in sources() {
         let Some(folder) = source.folder() else {
             continue;
         };
-        let Some(own) = level(folder) else {
-            wrong.push(format!(
+        let Some(max_level) = level_of(folder) else {
+            violations.push(format!(
                 "src/{}: the folder is not in the list",
                 source.path
             ));
             continue;
         };
-        for (at, line) in source.code() {
-            if folders_in(line).any(|to| level(to).is_none_or(|to| to > own)) {
-                wrong.push(format!("src/{}:{at}: {}", source.path, line.trim()));
+        for (number, line) in source.code() {
+            if folders_in(line)
+                .any(|imported| level_of(imported).is_none_or(|level| level > max_level))
+            {
+                violations.push(source.quote(number, line));
             }
         }
     }
-    none(
-        &wrong,
+    assert_no_violations(
+        &violations,
         "is the line in the wrong folder? Name one folder a line, as in `use crate::sys::stop`:",
     );
 }
 
 /// The path or tree of paths at the beginning of a text without spaces: `node::{Node,path}`.
-fn tree(text: &str) -> &str {
-    let (mut depth, mut last) = (0, ':');
-    let end = text.find(|c: char| {
+fn leading_path_tree(text: &str) -> &str {
+    let mut depth = 0;
+    let mut previous = ':';
+    for (offset, c) in text.char_indices() {
         match c {
-            '{' if last == ':' || depth > 0 => depth += 1,
+            '{' if previous == ':' || depth > 0 => depth += 1,
             '}' if depth > 0 => depth -= 1,
-            _ if depth == 0 && c != ':' && c != '_' && !c.is_alphanumeric() => return true,
+            _ if depth == 0 && c != ':' && c != '_' && !c.is_alphanumeric() => {
+                return &text[..offset];
+            }
             _ => {}
         }
-        last = c;
-        false
-    });
-    &text[..end.unwrap_or(text.len())]
+        previous = c;
+    }
+    text
 }
 
 /// `a::{b,c::d}` as `a::b` and `a::c::d`.
-fn paths(before: &str, tree: &str) -> Vec<String> {
-    let (mut depth, mut begin, mut all) = (0, 0, Vec::new());
-    for (at, c) in tree.char_indices().chain([(tree.len(), ',')]) {
+fn expand_path_tree(prefix: &str, tree: &str) -> Vec<String> {
+    let mut paths = Vec::new();
+    let mut depth = 0;
+    let mut branch_start = 0;
+    for (offset, c) in tree.char_indices().chain([(tree.len(), ',')]) {
         match c {
             '{' => depth += 1,
             '}' => depth -= 1,
             ',' if depth == 0 => {
-                let part = &tree[begin..at];
-                begin = at + 1;
-                match part.strip_suffix('}').and_then(|part| part.split_once('{')) {
-                    Some((path, inside)) => all.extend(paths(&format!("{before}{path}"), inside)),
-                    None => all.push(format!("{before}{part}")),
+                let branch = &tree[branch_start..offset];
+                branch_start = offset + 1;
+                match branch
+                    .strip_suffix('}')
+                    .and_then(|branch| branch.split_once('{'))
+                {
+                    Some((path, subtree)) => {
+                        paths.extend(expand_path_tree(&format!("{prefix}{path}"), subtree));
+                    }
+                    None => paths.push(format!("{prefix}{branch}")),
                 }
             }
             _ => {}
         }
     }
-    all
+    paths
+}
+
+/// Finds the file behind a path, through the re-exports of `mod.rs` files.
+struct ModuleTree<'a> {
+    modules: BTreeMap<String, &'a Source>,
+    /// From the re-exported path to the path that it stands for.
+    reexports: BTreeMap<String, String>,
+}
+
+impl<'a> ModuleTree<'a> {
+    fn new(sources: &'a [Source]) -> Self {
+        let modules = sources
+            .iter()
+            .map(|source| (source.module(), source))
+            .collect();
+
+        let mut reexports = BTreeMap::new();
+        for source in sources.iter().filter(|source| source.is_mod()) {
+            for path in source.paths_at(&["use"]) {
+                if let Some((_, name)) = path.rsplit_once("::") {
+                    reexports.insert(format!("{}::{name}", source.module()), path.clone());
+                }
+            }
+        }
+        Self { modules, reexports }
+    }
+
+    /// The module of the file that defines what a path names.
+    fn defining_module(&self, path: &str) -> Option<String> {
+        let mut module = path;
+        while !self.modules.contains_key(module) {
+            module = module.rsplit_once("::")?.0;
+        }
+        if !self.modules[module].is_mod() {
+            return Some(module.to_owned());
+        }
+
+        let name = path[module.len()..]
+            .trim_start_matches("::")
+            .split("::")
+            .next()?;
+        let original = self.reexports.get(&format!("{module}::{name}"))?;
+        if original == path {
+            return None;
+        }
+        self.defining_module(original)
+    }
+}
+
+/// One module uses an item of another.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Import {
+    from: String,
+    to: String,
+}
+
+fn imports_between_files(sources: &[Source]) -> BTreeSet<Import> {
+    let tree = ModuleTree::new(sources);
+    let mut imports = BTreeSet::new();
+    for source in sources {
+        if source.folder().is_none() || source.is_mod() {
+            continue;
+        }
+        for path in source.paths_at(&["crate::", "super::"]) {
+            let from = source.module();
+            if let Some(to) = tree.defining_module(&path)
+                && to != from
+            {
+                imports.insert(Import { from, to });
+            }
+        }
+    }
+    imports
+}
+
+/// A module that only imports, or is only imported, is in no cycle.
+fn retain_cycles(imports: &mut BTreeSet<Import>) {
+    loop {
+        let importers: BTreeSet<String> =
+            imports.iter().map(|import| import.from.clone()).collect();
+        let imported: BTreeSet<String> = imports.iter().map(|import| import.to.clone()).collect();
+
+        let count_before = imports.len();
+        imports.retain(|import| imported.contains(&import.from) && importers.contains(&import.to));
+        if imports.len() == count_before {
+            return;
+        }
+    }
 }
 
 #[test]
 fn no_files_import_each_other() {
-    let sources = sources();
-    let module = |source: &Source| {
-        source
-            .path
-            .trim_end_matches(".rs")
-            .trim_end_matches("/mod")
-            .replace('/', "::")
-    };
-    let modules: BTreeMap<String, &Source> = sources
-        .iter()
-        .map(|source| (module(source), source))
-        .collect();
-    // all paths that a file names after one of these words, from the root
-    let named = |source: &Source, words: &[&str]| {
-        let code = source
-            .text
-            .split("#[cfg(test)]\nmod tests")
-            .next()
-            .unwrap_or_default()
-            .lines();
-        let code: String = code
-            .filter(|line| !line.trim_start().starts_with("//"))
-            .flat_map(str::split_whitespace)
-            .collect();
-        let (mut rest, mut all) = (code.as_str(), Vec::new());
-        while let Some((at, word)) = words
-            .iter()
-            .filter_map(|word| Some((rest.find(word)?, *word)))
-            .min()
-        {
-            let mut folder = module(source);
-            rest = &rest[at + if word == "use" { word.len() } else { 0 }..];
-            if let Some(path) = rest.strip_prefix("crate::") {
-                (folder, rest) = (String::new(), path);
-            }
-            while let Some(path) = rest.strip_prefix("super::") {
-                folder = folder
-                    .rsplit_once("::")
-                    .map_or("", |(parent, _)| parent)
-                    .to_owned();
-                rest = path;
-            }
-            let tree = tree(rest);
-            rest = &rest[tree.len()..];
-            all.extend(paths(
-                &if folder.is_empty() {
-                    folder
-                } else {
-                    folder + "::"
-                },
-                tree,
-            ));
-        }
-        all
-    };
-    let exported = sources
-        .iter()
-        .filter(|source| source.is_mod())
-        .flat_map(|source| {
-            let name = |path: String| {
-                Some((
-                    format!("{}::{}", module(source), path.rsplit_once("::")?.1),
-                    path,
-                ))
-            };
-            named(source, &["use"]).into_iter().filter_map(name)
-        });
-    let exported: BTreeMap<String, String> = exported.collect();
-    // the file that defines what a path names
-    let definer = |path: &String| {
-        let mut path = path.as_str();
-        loop {
-            let mut ends = [path.len()]
-                .into_iter()
-                .chain(path.rmatch_indices("::").map(|(at, _)| at));
-            let (at, end) = ends.find_map(|end| Some((*modules.get(&path[..end])?, end)))?;
-            if !at.is_mod() {
-                return Some(module(at));
-            }
-            let name = path[end..].trim_start_matches("::").split("::").next()?;
-            path = exported
-                .get(&format!("{}::{name}", &path[..end]))
-                .filter(|next| *next != path)?;
-        }
-    };
-    let files = sources
-        .iter()
-        .filter(|source| source.folder().is_some() && !source.is_mod());
-    let mut imports: BTreeSet<(String, String)> = files
-        .flat_map(|source| {
-            named(source, &["crate::", "super::"])
-                .iter()
-                .filter_map(definer)
-                .map(|to| (module(source), to))
-                .collect::<Vec<_>>()
-        })
-        .filter(|(from, to)| from != to)
-        .collect();
+    let mut imports = imports_between_files(&sources());
     assert!(
         imports.len() > 1000,
         "only {} imports were found",
         imports.len()
     );
-    // what only imports or is only imported is in no circle
-    loop {
-        let (from, to): (BTreeSet<String>, BTreeSet<String>) = imports.iter().cloned().unzip();
-        let count = imports.len();
-        imports.retain(|(a, b)| to.contains(a) && from.contains(b));
-        if imports.len() == count {
-            break;
-        }
-    }
-    let circle: Vec<String> = imports
+
+    retain_cycles(&mut imports);
+    let violations: Vec<String> = imports
         .iter()
-        .map(|(from, to)| format!("{from} imports {to}"))
+        .map(|Import { from, to }| format!("{from} imports {to}"))
         .collect();
-    none(
-        &circle,
+    assert_no_violations(
+        &violations,
         "these files import each other; move what they share to the lower one:",
     );
 }
 
 #[test]
 fn super_stays_within_a_folder() {
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for source in sources() {
-        // node/boot.rs is crate::cluster::node::boot, two deep; node/mod.rs is crate::cluster::node, one deep
-        let depth = source.path.split('/').count() - usize::from(source.is_mod());
         if source.folder().is_none() {
             continue;
         }
-        // a test module is one deeper
-        let tests = source
-            .code()
-            .find(|(_, line)| *line == "#[cfg(test)]")
-            .map_or(usize::MAX, |(at, _)| at);
-        for (at, line) in source.code() {
-            if line.contains(&"super::".repeat(depth + usize::from(at > tests))) {
-                wrong.push(format!("src/{}:{at}: {}", source.path, line.trim()));
+        // cluster/create.rs is two deep; cluster/mod.rs is one deep
+        let file_depth = source.path.split('/').count() - usize::from(source.is_mod());
+
+        let mut is_in_tests = false;
+        for (number, line) in source.code() {
+            // a test module is one deeper
+            let depth = file_depth + usize::from(is_in_tests);
+            if line.contains(&"super::".repeat(depth)) {
+                violations.push(source.quote(number, line));
             }
+            is_in_tests |= line == "#[cfg(test)]";
         }
     }
-    none(&wrong, "name what is in another folder by crate::FOLDER:");
+    assert_no_violations(
+        &violations,
+        "name what is in another folder by crate::FOLDER:",
+    );
 }
 
 #[test]
 fn files_are_small() {
-    let long = |s: &Source| {
-        (s.text.lines().count() > MAX_LINES)
-            .then(|| format!("src/{}: {} lines", s.path, s.text.lines().count()))
-    };
-    none(
-        &sources().iter().filter_map(long).collect::<Vec<_>>(),
-        "does this file have more than one job?",
-    );
+    let mut violations = Vec::new();
+    for source in sources() {
+        let line_count = source.text.lines().count();
+        if line_count > MAX_LINES {
+            violations.push(format!("src/{}: {line_count} lines", source.path));
+        }
+    }
+    assert_no_violations(&violations, "does this file have more than one job?");
 }
 
 #[test]
-fn a_mod_file_says_what_is_in_the_folder_and_holds_no_logic() {
-    let sources = sources();
-    let all: Vec<&Source> = sources.iter().filter(|source| source.is_mod()).collect();
-    let silent = all
-        .iter()
-        .filter(|source| !source.text.starts_with("//! "))
-        .map(|source| format!("src/{}", source.path));
-    none(
-        &silent.collect::<Vec<_>>(),
+fn a_mod_file_describes_its_folder_and_holds_no_logic() {
+    let mut undescribed = Vec::new();
+    let mut functions = Vec::new();
+    for source in sources().into_iter().filter(Source::is_mod) {
+        if !source.text.starts_with("//! ") {
+            undescribed.push(format!("src/{}", source.path));
+        }
+        functions.extend(source.quote_lines_with("fn "));
+    }
+
+    assert_no_violations(
+        &undescribed,
         "a mod.rs begins with a line on what is in the folder:",
     );
-    let logic = all.iter().flat_map(|source| source.lines_with("fn "));
-    none(
-        &logic.collect::<Vec<_>>(),
+    assert_no_violations(
+        &functions,
         "a mod.rs holds no logic; move it into a file next to it:",
     );
 }
@@ -360,13 +433,11 @@ fn what_has_one_owner_is_named_only_there() {
         ("use std::env", "sys/env.rs"),
         ("etcd_client", "agent/etcd/"),
     ] {
-        let strays = sources
+        let violations: Vec<String> = sources
             .iter()
-            .filter(|s| !s.path.starts_with(owner))
-            .flat_map(|s| s.lines_with(word));
-        none(
-            &strays.collect::<Vec<_>>(),
-            &format!("{word} belongs to src/{owner}:"),
-        );
+            .filter(|source| !source.path.starts_with(owner))
+            .flat_map(|source| source.quote_lines_with(word))
+            .collect();
+        assert_no_violations(&violations, &format!("{word} belongs to src/{owner}:"));
     }
 }

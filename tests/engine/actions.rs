@@ -72,7 +72,7 @@ async fn nodes_of(workflow: &str, versions: &[&str], tasks: usize) -> Rig {
         .add_image("node", Labels::new(), pki.into_iter().chain(more));
     let mut plan = plan(workflow);
     plan.tasks.truncate(tasks);
-    let ran = rig.run_and(&plan, "r1", &Stop::new(), true).await;
+    let ran = rig.run_with_retain(&plan, "r1", &Stop::new(), true).await;
     assert_eq!(ran.result.failed, None, "{}", ran.reason());
     rig
 }
@@ -102,11 +102,11 @@ pub(crate) async fn done(
     options: Options,
 ) -> (Result<(), ActionError>, Vec<Event>) {
     let (runtime, events): (Arc<dyn Runtime>, Bus) = (Arc::new(rig.engine.clone()), Bus::new());
-    let mut heard = events.subscribe();
+    let mut subscription = events.subscribe();
     let done = act(action, options, &runtime, &events, &Stop::new()).await;
     events.close();
     let mut all = Vec::new();
-    while let Some(entry) = heard.recv().await {
+    while let Some(entry) = subscription.recv().await {
         all.push(entry.event);
     }
     (done, all)
@@ -151,7 +151,7 @@ fn backends(rig: &Rig) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dry_run_of_any_action_touches_nothing_and_says_what_it_would_do() {
+async fn a_dry_run_of_any_action_touches_nothing_and_prints_what_it_would_do() {
     let rig = nodes().await;
     // questions, and no start of an agent, through which anything can be done
     let is_change = |op: &str| {
@@ -498,9 +498,9 @@ async fn a_workers_kubelet_finds_the_cluster_without_the_authoritys_key() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_cannot_be_done_is_said_before_anything_is_tried() {
+async fn what_cannot_be_done_is_refused_before_anything_is_tried() {
     let rig = nodes().await;
-    for (action, options, says) in [
+    for (action, options, expected_error) in [
         (
             Action::KubeadmJoin,
             Options {
@@ -552,7 +552,10 @@ async fn what_cannot_be_done_is_said_before_anything_is_tried() {
     ] {
         let (done, events) = done(&rig, action, options).await;
         let why = done.expect_err("it cannot be done");
-        assert!(why.is_unusable() && why.to_string().contains(says), "{why}");
+        assert!(
+            why.is_unusable() && why.to_string().contains(expected_error),
+            "{why}"
+        );
         assert!(commands(&events).is_empty());
     }
 }

@@ -37,7 +37,7 @@ async fn a_client_that_cannot_run_is_reported_once() {
         .refuse_calls(|call| matches!(call, Call::Load { .. }));
     let text = "{version: 2, cluster: {workers: 1}, load: {rate: 1}, tasks: [{name: init, init: {}}, {name: join, join: {}}]}";
 
-    let warnings = rig.run(&plan(text), "r1", &Stop::new()).await.told();
+    let warnings = rig.run(&plan(text), "r1", &Stop::new()).await.messages();
 
     assert_eq!(
         warnings

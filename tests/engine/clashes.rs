@@ -19,7 +19,7 @@ async fn two_runs_side_by_side_do_not_touch_each_other() {
     for ran in [&a, &b] {
         assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
     }
-    let removed = |ran: &crate::support::Ran| {
+    let removed = |ran: &crate::support::FinishedRun| {
         let cleaned = ran.events.iter().find_map(|e| {
             if let Event::Cleaned { removed, .. } = e {
                 Some(removed.clone())
@@ -51,7 +51,7 @@ async fn two_runs_side_by_side_do_not_touch_each_other() {
 async fn the_name_of_a_cluster_that_is_there_is_refused_and_the_cluster_stays() {
     let rig = Rig::new();
     let kept = rig
-        .run_and(&workflow("one", "serial"), "r1", &Stop::new(), true)
+        .run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
         .await;
     let ran = rig
         .run(&workflow("one", "parallel"), "r2", &Stop::new())

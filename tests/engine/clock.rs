@@ -38,7 +38,7 @@ async fn a_run_is_aborted_without_a_verdict_and_leaves_nothing() {
 #[tokio::test(start_paused = true)]
 async fn an_existing_cluster_is_neither_attached_nor_followed() {
     let rig = Rig::new();
-    rig.run_and(&workflow("one", "serial"), "r1", &Stop::new(), true)
+    rig.run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
         .await;
     rig.nodes.shift_clock(3_600);
     let runtime: Arc<dyn Runtime> = Arc::new(rig.engine.clone());

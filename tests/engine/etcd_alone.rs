@@ -10,7 +10,7 @@ use joinder::runner::CaseResult;
 use joinder::sys::stop::Stop;
 use tokio::time::Instant;
 
-use crate::support::{Ran, Rig, Script, plan};
+use crate::support::{FinishedRun, Rig, Script, plan};
 
 /// `etcd: {members, nodes}`, `init`, then these tasks.
 fn alone(members: u8, nodes: u8, tasks: &str) -> Plan {
@@ -28,7 +28,7 @@ const GROWS: &str = ",
   {name: promote, member: {promote: {node: etcd2, within: 10s}}, expect: {members: {voters: 2, learners: 0}, promotion: {max: 30s}}},
   {name: votes, wait: {until: voter, nodes: [etcd1, etcd2]}}";
 
-async fn ran(rig: &Rig, plan: &Plan) -> Ran {
+async fn ran(rig: &Rig, plan: &Plan) -> FinishedRun {
     rig.run(plan, "r1", &Stop::new()).await
 }
 
@@ -55,10 +55,10 @@ async fn a_learner_is_added_started_and_promoted_and_all_goes_again() {
     assert_eq!(ran.left, [""; 0]);
     assert_eq!(ran.kubeconfig, None);
     assert!(
-        ran.told()
+        ran.messages()
             .contains("added one-etcd-2 as a learner via one-etcd-1"),
         "{}",
-        ran.told()
+        ran.messages()
     );
 }
 
@@ -81,13 +81,13 @@ async fn a_refusal_is_what_was_wanted_or_fails_the_task() {
     for task in ["first", "second", "early"] {
         assert_eq!(ran.outcome(task), Outcome::Passed, "{task}");
     }
-    for (task, says) in [
+    for (task, expected_reason) in [
         ("again", "add one-etcd-3 as a learner"),
         ("other", "too many learner"),
         ("well", "expected an error with \"member not found\""),
     ] {
         assert!(
-            matches!(ran.outcome(task), Outcome::Failed { reason } if reason.contains(says)),
+            matches!(ran.outcome(task), Outcome::Failed { reason } if reason.contains(expected_reason)),
             "{task}: {:?}",
             ran.outcome(task)
         );
@@ -95,7 +95,7 @@ async fn a_refusal_is_what_was_wanted_or_fails_the_task() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_refused_for_now_is_tried_again_as_long_as_the_task_says() {
+async fn a_temporary_refusal_is_retried_as_long_as_the_task_allows() {
     let tasks = ",
       {name: first, member: {add: {node: etcd2}}},
       {name: waits, member: {add: {node: etcd3, within: 7s}, fails: too many learner}}";
@@ -183,7 +183,10 @@ async fn every_call_fails_once_in_each_way() {
                 ran.outcomes()
             );
             assert_eq!(ran.left, [""; 0], "{what}");
-            assert!(!ran.result.left && ran.told_left().is_empty(), "{what}");
+            assert!(
+                !ran.result.left && ran.reported_leftovers().is_empty(),
+                "{what}"
+            );
             assert_eq!(ran.result.failed.is_some(), at < ordinary, "{what}");
         }
     }

@@ -50,7 +50,7 @@ fn shown(event: &Event) -> Option<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_serial_run_is_told_in_order() {
+async fn a_serial_run_publishes_its_events_in_order() {
     let rig = Rig::new();
     let ran = rig
         .run(&workflow("one", "serial"), "r1", &Stop::new())
@@ -60,7 +60,7 @@ async fn a_serial_run_is_told_in_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn each_node_of_a_parallel_run_is_told_in_order() {
+async fn a_parallel_run_publishes_the_events_of_each_node_in_order() {
     let rig = Rig::new();
     let ran = rig
         .run(&workflow("one", "parallel"), "r1", &Stop::new())
@@ -75,7 +75,7 @@ async fn each_node_of_a_parallel_run_is_told_in_order() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn where_the_time_of_each_join_went_is_told_before_the_cluster_goes() {
+async fn the_timeline_of_each_join_is_published_before_the_cluster_is_deleted() {
     let rig = Rig::new();
     let ran = rig
         .run(&workflow("one", "parallel"), "r1", &Stop::new())
@@ -84,7 +84,7 @@ async fn where_the_time_of_each_join_went_is_told_before_the_cluster_goes() {
         .events
         .iter()
         .position(|e| matches!(e, Event::TaskStarted { name, .. } if name == "delete"))
-        .expect("told");
+        .expect("such an event");
     for node in ["one-control-plane-2", "one-control-plane-3", "one-worker-1"] {
         let spans: Vec<(SpanKind, Duration)> = ran.events[..deleting]
             .iter()
@@ -114,7 +114,7 @@ fn span_of(event: &Event, of: &str) -> Option<(SpanKind, Duration)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn nothing_is_told_of_a_node_after_it_was_deleted() {
+async fn no_event_names_a_node_after_it_was_deleted() {
     let rig = Rig::new();
     let ran = rig
         .run(&workflow("one", "parallel"), "r1", &Stop::new())
@@ -123,7 +123,7 @@ async fn nothing_is_told_of_a_node_after_it_was_deleted() {
         .events
         .iter()
         .position(|e| matches!(e, Event::TaskStarted { name, .. } if name == "delete"))
-        .expect("told");
+        .expect("such an event");
     let after: Vec<String> = ran.events[deleting + 1..]
         .iter()
         .filter_map(shown)

@@ -1,5 +1,5 @@
 //! What a run over the fake engine comes to, by the rows of docs/reference/exit-codes.md that it can end in. The others are in
-//! `tests/cli.rs` (0, 2, 3, 4, 130, 143), `tests/verbs.rs` (1) and `tests/real/cluster.rs` (130, 143, a remote code).
+//! `tests/cli/command_line.rs` (0, 2, 3, 4, 130, 143), `tests/cli/commands.rs` (1) and `tests/real/cluster.rs` (130, 143, a remote code).
 
 use crate::support::engine::{Way, When};
 use joinder::cli::Exit;

@@ -85,7 +85,10 @@ async fn fail_each(order: &str) {
             );
             assert_eq!(ran.left, [""; 0], "{what}");
             assert_eq!(ran.kubeconfig, None, "{what}");
-            assert!(!ran.result.left && ran.told_left().is_empty(), "{what}");
+            assert!(
+                !ran.result.left && ran.reported_leftovers().is_empty(),
+                "{what}"
+            );
             // What fails while things are made fails the run; what fails while they are removed is tried again.
             assert_eq!(ran.result.failed.is_some(), at < ordinary, "{what}");
         }
@@ -138,12 +141,13 @@ async fn what_can_never_be_removed_is_named() {
             .await;
         assert!(ran.result.left, "{way:?}: {:?}", ran.result);
         assert_eq!(ran.result.failed.as_deref(), Some("delete"));
-        let told = ran.told_left().join("\n");
+        let reported = ran.reported_leftovers().join("\n");
         assert!(
-            told.contains("container one-control-plane-2: ") && told.contains("network one: "),
-            "{told}"
+            reported.contains("container one-control-plane-2: ")
+                && reported.contains("network one: "),
+            "{reported}"
         );
-        assert!(!told.contains("control-plane-1"), "{told}");
+        assert!(!reported.contains("control-plane-1"), "{reported}");
         assert_eq!(
             ran.left,
             [
@@ -171,11 +175,11 @@ async fn an_engine_that_goes_away_for_good_ends_the_run_and_is_named() {
                 ran.result
             );
             assert!(
-                ran.told_left()
+                ran.reported_leftovers()
                     .iter()
-                    .any(|told| told.starts_with("list of containers: ")),
+                    .any(|reported| reported.starts_with("list of containers: ")),
                 "{:?}",
-                ran.told_left()
+                ran.reported_leftovers()
             );
             assert!(
                 ran.took < Duration::from_mins(15),
@@ -217,7 +221,7 @@ async fn a_run_leaves_nothing_also_where_no_delete_took_place() {
 async fn retain_keeps_the_cluster() {
     let rig = Rig::new();
     let ran = rig
-        .run_and(&workflow("one", "serial"), "r1", &Stop::new(), true)
+        .run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
         .await;
     assert_eq!(ran.result, CaseResult::default());
     assert!(

@@ -34,7 +34,7 @@ fn spec(name: &str, port: u16) -> ContainerSpec {
 }
 
 #[tokio::test(start_paused = true)]
-async fn clashes_are_told_like_a_real_engine_tells_them() {
+async fn clashes_are_reported_as_by_a_real_engine() {
     let engine = engine();
     let network = |name: &str, c| NetworkSpec {
         name: name.into(),

@@ -8,10 +8,10 @@ use joinder::engine::label::Labels;
 use joinder::event::{Event, FaultMoment, Outcome, Verdict};
 use joinder::sys::stop::Stop;
 
-use crate::support::{Ran, Rig, Script, plan};
+use crate::support::{FinishedRun, Rig, Script, plan};
 
 /// Init and a join of the second of two nodes with this fault and these expectations, then a look and the end.
-async fn run_on(rig: &Rig, fault: &str, expect: &str, stop: &Stop) -> Ran {
+async fn run_on(rig: &Rig, fault: &str, expect: &str, stop: &Stop) -> FinishedRun {
     let plan = plan(&format!(
         "{{version: 2, cluster: {{name: one, controlPlanes: 2}}, tasks: [
            {{name: init, init: {{}}}},
@@ -25,7 +25,7 @@ async fn run_on(rig: &Rig, fault: &str, expect: &str, stop: &Stop) -> Ran {
 const JOINS: &str = "{joins: ok, members: {voters: 2, learners: 0}}";
 
 /// The moments of the fault `name`.
-fn moments(ran: &Ran, name: &str) -> Vec<&'static str> {
+fn moments(ran: &FinishedRun, name: &str) -> Vec<&'static str> {
     let word = |moment: &FaultMoment| match moment {
         FaultMoment::Armed => "armed",
         FaultMoment::Done { .. } => "done",
@@ -45,7 +45,7 @@ fn moments(ran: &Ran, name: &str) -> Vec<&'static str> {
 }
 
 /// Whose members cannot serve by the one fault, and whether that lasts until it is undone.
-fn down(ran: &Ran) -> (Vec<&str>, bool) {
+fn down(ran: &FinishedRun) -> (Vec<&str>, bool) {
     for event in &ran.events {
         if let Event::Fault {
             moment: FaultMoment::Done { down, lasts, .. },
@@ -55,11 +55,11 @@ fn down(ran: &Ran) -> (Vec<&str>, bool) {
             return (down.iter().map(String::as_str).collect(), *lasts);
         }
     }
-    panic!("it was done: {}", ran.told())
+    panic!("it was done: {}", ran.messages())
 }
 
 /// The verdict on a name, and what was seen.
-fn verdict(ran: &Ran, name: &str) -> (Verdict, String) {
+fn verdict(ran: &FinishedRun, name: &str) -> (Verdict, String) {
     let of = |event: &Event| {
         let Event::Judged { judgement, .. } = event else {
             return None;
@@ -69,10 +69,10 @@ fn verdict(ran: &Ran, name: &str) -> (Verdict, String) {
     ran.events
         .iter()
         .find_map(of)
-        .unwrap_or_else(|| panic!("{name} was not judged: {}", ran.told()))
+        .unwrap_or_else(|| panic!("{name} was not judged: {}", ran.messages()))
 }
 
-fn clean(rig: &Rig, ran: &Ran) {
+fn clean(rig: &Rig, ran: &FinishedRun) {
     assert_eq!(
         (rig.nodes.left(), ran.left.len(), ran.result.left),
         (Vec::new(), 0, false)
@@ -95,7 +95,7 @@ async fn a_lost_answer_is_shown_and_the_join_goes_on() {
             "MemberPromote dropped; MemberPromote dropped".into()
         )
     );
-    assert_eq!(ran.result.failed, None, "{}", ran.told());
+    assert_eq!(ran.result.failed, None, "{}", ran.messages());
     clean(&rig, &ran);
 }
 
@@ -164,16 +164,16 @@ async fn kubeadm_is_killed_while_its_call_stands_still_and_what_it_leaves_is_nam
         ran.result.failed,
         None,
         "it failed as it should: {}",
-        ran.told()
+        ran.messages()
     );
     assert!(
         ran.outcome("look").passed(),
         "the task behind it has its turn"
     );
     assert!(
-        ran.told().contains("left an unnamed learner"),
+        ran.messages().contains("left an unnamed learner"),
         "{}",
-        ran.told()
+        ran.messages()
     );
     clean(&rig, &ran);
 }
@@ -263,10 +263,10 @@ async fn a_stop_in_the_middle_of_a_fault_undoes_it() {
 async fn a_process_that_is_between_its_end_and_its_start_is_waited_for_and_one_that_never_comes_fails()
  {
     let fault = "{id: x, on: {event: learner-announced}, do: {pause: {what: kubelet, nodes: cp2}}, until: 1s}";
-    for (looks, comes) in [(20, true), (1000, false)] {
+    for (absent_samples, comes) in [(20, true), (1000, false)] {
         let rig = Rig::new();
         rig.nodes
-            .just_ended("one-control-plane-2", "kubelet", looks);
+            .just_ended("one-control-plane-2", "kubelet", absent_samples);
         let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
         let (judged, saw) = verdict(&ran, "fault x");
         if comes {
@@ -386,13 +386,13 @@ async fn a_partition_is_shown_by_its_counter_and_ends_in_its_time() {
     };
     let joined =
         |event: &Event| matches!(event, Event::TaskFinished { name, .. } if name == "join");
-    let at = |is: &dyn Fn(&Event) -> bool| ran.events.iter().position(is).expect("told");
+    let at = |is: &dyn Fn(&Event) -> bool| ran.events.iter().position(is).expect("such an event");
     assert!(at(&healed) < at(&joined), "it ends by itself");
     clean(&rig, &ran);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_frozen_node_is_let_go_and_an_engine_that_refuses_is_told_of() {
+async fn a_frozen_node_is_resumed_and_a_refusal_of_the_engine_is_reported() {
     let fault = "{id: ice, on: {event: learner-announced}, do: {pause: {what: node, nodes: cp2}}, until: 1s}";
     let rig = Rig::new();
     let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
@@ -412,7 +412,7 @@ async fn a_frozen_node_is_let_go_and_an_engine_that_refuses_is_told_of() {
     assert!(
         ops.contains(&"pause container".to_owned()) && ops.contains(&"resume container".to_owned())
     );
-    for (op, moment, said) in [
+    for (op, moment, expected_text) in [
         ("pause container", "failed", "could not be injected"),
         ("resume container", "failed", "could not be healed"),
     ] {
@@ -427,14 +427,17 @@ async fn a_frozen_node_is_let_go_and_an_engine_that_refuses_is_told_of() {
             moments(&ran, "ice")
         );
         let (judged, saw) = verdict(&ran, "fault ice");
-        assert!(judged == Verdict::Fail && saw.contains(said), "{op}: {saw}");
+        assert!(
+            judged == Verdict::Fail && saw.contains(expected_text),
+            "{op}: {saw}"
+        );
         assert_eq!(ran.result.failed.as_deref(), Some("join"));
         clean(&rig, &ran);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn all_nodes_end_at_once_and_start_behind_the_step() {
+async fn all_nodes_end_at_once_and_start_after_the_step() {
     let rig = Rig::new();
     let ran = run_on(
         &rig,
@@ -466,7 +469,7 @@ async fn a_fault_until_the_runs_end_is_undone_before_the_nodes_go() {
     let fault = "{id: cut, on: {event: learner-announced}, do: {partition: {from: cp2, to: first}}, until: run-end}";
     let ran = run_on(&rig, fault, JOINS, &Stop::new()).await;
     assert_eq!(verdict(&ran, "fault cut").0, Verdict::Pass);
-    let at = |is: &dyn Fn(&Event) -> bool| ran.events.iter().position(is).expect("told");
+    let at = |is: &dyn Fn(&Event) -> bool| ran.events.iter().position(is).expect("such an event");
     let healed = at(&|event| {
         matches!(
             event,
@@ -484,7 +487,7 @@ async fn a_fault_until_the_runs_end_is_undone_before_the_nodes_go() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_are_watched_without_a_fault_where_the_join_says_so() {
+async fn calls_are_watched_without_a_fault_if_the_join_asks_for_it() {
     let rig = Rig::new();
     let text = "{version: 2, cluster: {name: one, controlPlanes: 2}, tasks: [
            {name: init, init: {}}, {name: join, join: {watchCalls: true}}, {name: delete, force: true, delete: {}}]}";
@@ -509,7 +512,7 @@ async fn proxies_of_slow_nodes_start_in_parallel() {
         let text = "{version: 2, cluster: {name: one, controlPlanes: 3}, tasks: [
                {name: init, init: {}}, {name: join, join: {watchCalls: true}}, {name: delete, force: true, delete: {}}]}";
         let ran = rig.run(&plan(text), "r1", &Stop::new()).await;
-        assert_eq!(ran.result.failed, None, "{}", ran.told());
+        assert_eq!(ran.result.failed, None, "{}", ran.messages());
         took.push(ran.took);
         clean(&rig, &ran);
     }
@@ -542,13 +545,13 @@ async fn a_fault_of_its_own_lasts_until_it_is_healed() {
     let finished = |wanted: &str| {
         let is =
             |event: &Event| matches!(event, Event::TaskFinished { name, .. } if name == wanted);
-        ran.events.iter().position(is).expect("told")
+        ran.events.iter().position(is).expect("such an event")
     };
     let moment = |is: fn(&FaultMoment) -> bool| {
         ran.events
             .iter()
             .position(|event| matches!(event, Event::Fault { moment, .. } if is(moment)))
-            .expect("told")
+            .expect("such an event")
     };
     assert!(
         moment(|m| matches!(m, FaultMoment::Done { .. })) < finished("break"),
@@ -556,7 +559,7 @@ async fn a_fault_of_its_own_lasts_until_it_is_healed() {
     );
     let healed = moment(|m| matches!(m, FaultMoment::Healed));
     assert!(finished("join") < healed && healed < finished("mend"));
-    assert_eq!(ran.result.failed, None, "{}", ran.told());
+    assert_eq!(ran.result.failed, None, "{}", ran.messages());
     clean(&rig, &ran);
 }
 
@@ -568,7 +571,7 @@ async fn healing_is_skipped_like_the_fault() {
         "{name: mend, heal: cut}, ",
     );
     let ran = rig.run(&plan(&text), "r1", &Stop::new()).await;
-    assert_eq!(ran.result.failed, None, "{}", ran.told());
+    assert_eq!(ran.result.failed, None, "{}", ran.messages());
     let reason = "there is no fault \"cut\" to heal: its task was skipped, or failed".to_owned();
     assert_eq!(ran.outcome("mend"), Outcome::Skipped { reason });
     clean(&rig, &ran);
@@ -659,7 +662,7 @@ fn with_pki(rig: &Rig) {
 
 #[tokio::test(start_paused = true)]
 async fn a_certificate_is_bad_for_a_while_and_then_what_it_was() {
-    for (flaw, said) in [
+    for (flaw, expected_text) in [
         ("expired", "has expired or is not yet valid"),
         ("not-yet-valid", "has expired or is not yet valid"),
         ("wrong-ca", "signed by unknown authority"),
@@ -683,7 +686,9 @@ async fn a_certificate_is_bad_for_a_while_and_then_what_it_was() {
         let (ended, saw) = verdict(&ran, "fault bad");
         assert_eq!(ended, Verdict::Pass);
         assert!(
-            saw.contains(&format!("one-control-plane-2: x509: certificate {said}")),
+            saw.contains(&format!(
+                "one-control-plane-2: x509: certificate {expected_text}"
+            )),
             "{saw}"
         );
         clean(&rig, &ran);

@@ -12,7 +12,9 @@ use joinder::step::{Join, Order, Reset, Scale, Wait, WaitFor};
 use joinder::sys::stop::Stop;
 use joinder::workflow::{Compare, Selector, Span};
 
-use crate::support::{Ran, Rig, Script, plan, task, with, with_size};
+use crate::support::{
+    FinishedRun, Rig, Script, plan, plan_after_join, plan_after_join_of_size, task,
+};
 
 fn picks(word: &str) -> Selector {
     Selector(vec![word.parse().expect("a pick")])
@@ -69,8 +71,8 @@ fn backends(rig: &Rig) -> Vec<String> {
         .collect()
 }
 
-async fn kept(rig: &Rig, plan: &Plan) -> Ran {
-    let ran = rig.run_and(plan, "r1", &Stop::new(), true).await;
+async fn kept(rig: &Rig, plan: &Plan) -> FinishedRun {
+    let ran = rig.run_with_retain(plan, "r1", &Stop::new(), true).await;
     assert_eq!(ran.result, CaseResult::default(), "{}", ran.reason());
     ran
 }
@@ -82,7 +84,7 @@ async fn a_node_that_was_reset_is_gone_and_can_join_again() {
         nodes: Some(picks("cp3")),
         ..Join::default()
     });
-    let plan = with(vec![
+    let plan = plan_after_join(vec![
         expecting("reset", reset("cp3"), 2, 3),
         expecting("again", join, 3, 4),
     ]);
@@ -91,21 +93,21 @@ async fn a_node_that_was_reset_is_gone_and_can_join_again() {
     assert_eq!(ran.events.iter().filter(|e| removed(e)).count(), 1);
     assert_eq!(backends(&rig), ["1", "2", "3"]);
     assert!(
-        ran.told()
+        ran.messages()
             .contains("CNI configuration and network rules are still on one-control-plane-3"),
         "{}",
-        ran.told()
+        ran.messages()
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_load_balancer_is_told_before_the_node_goes() {
+async fn the_load_balancer_is_updated_before_the_node_is_removed() {
     let rig = Rig::new();
     rig.nodes
         .script("one-control-plane-2", Script::LeavesMember);
     let ran = rig
-        .run_and(
-            &with(vec![task("it", reset("cp2"))]),
+        .run_with_retain(
+            &plan_after_join(vec![task("it", reset("cp2"))]),
             "r1",
             &Stop::new(),
             true,
@@ -128,7 +130,7 @@ async fn the_load_balancer_is_told_before_the_node_goes() {
         within: None,
         allow_empty: false,
     };
-    let plan = with(vec![
+    let plan = plan_after_join(vec![
         task("pause", Step::Wait(pause)),
         task("it", reset("cp2")),
     ]);
@@ -153,7 +155,7 @@ async fn the_load_balancer_is_told_before_the_node_goes() {
 #[tokio::test(start_paused = true)]
 async fn a_reset_of_all_leaves_the_first_control_plane_to_the_end() {
     let rig = Rig::new();
-    let ran = kept(&rig, &with(vec![task("it", reset("all"))])).await;
+    let ran = kept(&rig, &plan_after_join(vec![task("it", reset("all"))])).await;
     let order: Vec<String> = ran
         .events
         .iter()
@@ -175,15 +177,16 @@ async fn a_reset_of_all_leaves_the_first_control_plane_to_the_end() {
         ]
     );
     assert!(
-        ran.told()
+        ran.messages()
             .contains("no node is left that could have the Node object of one-control-plane-1"),
         "{}",
-        ran.told()
+        ran.messages()
     );
     assert!(
-        !ran.told().contains("Node object of one-control-plane-2"),
+        !ran.messages()
+            .contains("Node object of one-control-plane-2"),
         "{}",
-        ran.told()
+        ran.messages()
     );
 }
 
@@ -199,7 +202,7 @@ async fn a_cluster_grows_and_shrinks() {
                 usize::from(n) + 1,
             )
         });
-        let ran = kept(&rig, &with_size(1, 1, sizes.into())).await;
+        let ran = kept(&rig, &plan_after_join_of_size(1, 1, sizes.into())).await;
         let up: Vec<String> = ran
             .events
             .iter()
@@ -260,7 +263,11 @@ async fn a_cluster_grows_and_shrinks() {
             script.contains("10.244.3.0/24 via 10.213.0.13") && !script.contains("10.244.4.0"),
             "{script}"
         );
-        assert!(!ran.told().contains("not watched"), "{}", ran.told());
+        assert!(
+            !ran.messages().contains("not watched"),
+            "{}",
+            ran.messages()
+        );
     }
 }
 
@@ -269,7 +276,7 @@ async fn a_size_that_cannot_be_is_refused_before_anything_is_done() {
     let rig = Rig::new();
     let ran = rig
         .run(
-            &with(vec![task("it", scale(0, Order::Serial))]),
+            &plan_after_join(vec![task("it", scale(0, Order::Serial))]),
             "r1",
             &Stop::new(),
         )
@@ -287,7 +294,7 @@ async fn a_size_that_cannot_be_is_refused_before_anything_is_done() {
 
 #[tokio::test(start_paused = true)]
 async fn every_call_of_a_scale_fails_once_and_leaves_nothing() {
-    let plan = with_size(
+    let plan = plan_after_join_of_size(
         1,
         0,
         vec![
@@ -345,7 +352,7 @@ async fn every_call_of_a_scale_fails_once_and_leaves_nothing() {
 }
 
 /// What kubeadm was told in each of a node's runs.
-fn runs(ran: &Ran, node: &str) -> Vec<String> {
+fn runs(ran: &FinishedRun, node: &str) -> Vec<String> {
     let run = |e: &Event| {
         let Event::KubeadmStarted { node: of, argv } = e else {
             return None;
@@ -361,7 +368,7 @@ fn runs(ran: &Ran, node: &str) -> Vec<String> {
 #[tokio::test(start_paused = true)]
 async fn a_staged_join_holds_one_ticket_for_etcd() {
     let rig = Rig::new();
-    let mut plan = with_size(4, 1, Vec::new());
+    let mut plan = plan_after_join_of_size(4, 1, Vec::new());
     plan.tasks[1] = Task {
         index: 2,
         ..expecting(
@@ -415,9 +422,9 @@ async fn a_staged_join_holds_one_ticket_for_etcd() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_kubeadm_without_the_phase_says_so_before_it_begins() {
+async fn a_kubeadm_without_the_phase_is_refused_before_it_begins() {
     let rig = Rig::with_kubernetes("v1.32.4");
-    let mut plan = with(Vec::new());
+    let mut plan = plan_after_join(Vec::new());
     plan.tasks[1].step = Step::Join(Join {
         order: Order::Staged,
         ..Join::default()
@@ -441,7 +448,7 @@ async fn a_join_of_nobody_does_not_pass_for_one() {
     });
     let ran = rig
         .run(
-            &with(vec![task("reset", reset("cp1")), task("it", join)]),
+            &plan_after_join(vec![task("reset", reset("cp1")), task("it", join)]),
             "r1",
             &Stop::new(),
         )
@@ -456,7 +463,7 @@ async fn a_join_of_nobody_does_not_pass_for_one() {
 async fn a_stop_while_others_hold_the_ticket_ends_the_join() {
     let rig = Rig::new();
     rig.nodes.script("one-control-plane-2", Script::Hangs);
-    let mut plan = with(Vec::new());
+    let mut plan = plan_after_join(Vec::new());
     plan.tasks[1].step = Step::Join(Join {
         order: Order::Staged,
         ..Join::default()

@@ -9,9 +9,9 @@ use joinder::plan::Plan;
 use joinder::runner::CaseResult;
 use joinder::sys::stop::Stop;
 
-use crate::support::{Ran, Rig, Script, plan, workflow};
+use crate::support::{FinishedRun, Rig, Script, plan, workflow};
 
-fn judged(ran: &Ran) -> Vec<&Judgement> {
+fn judged(ran: &FinishedRun) -> Vec<&Judgement> {
     let mut all = Vec::new();
     for event in &ran.events {
         if let Event::Judged {
@@ -27,7 +27,7 @@ fn judged(ran: &Ran) -> Vec<&Judgement> {
     all
 }
 
-fn verdict(ran: &Ran, one: Invariant) -> Option<Verdict> {
+fn verdict(ran: &FinishedRun, one: Invariant) -> Option<Verdict> {
     judged(ran)
         .into_iter()
         .find(|judgement| judgement.name == one.title())
@@ -67,7 +67,7 @@ async fn each_is_judged_once_and_what_could_be_seen_holds() {
         .events
         .iter()
         .rposition(|e| matches!(e, Event::TaskFinished { .. }))
-        .expect("told");
+        .expect("such an event");
     assert!(
         ran.events[last + 1..]
             .iter()
@@ -95,17 +95,17 @@ async fn a_broken_one_ends_ordinary_work_and_leaves_cleanup_alone() {
     );
     assert_eq!(ran.outcome("delete"), Outcome::Passed);
     assert_eq!(ran.left, [""; 0]);
-    let told = ran
+    let violation_index = ran
         .events
         .iter()
         .position(|e| matches!(e, Event::Judged { index: 0, .. }))
-        .expect("told");
+        .expect("such an event");
     let stopped = ran
         .events
         .iter()
         .position(|e| matches!(e, Event::TaskFinished { name, .. } if name == "wait"))
-        .expect("told");
-    assert!(told < stopped, "at once");
+        .expect("such an event");
+    assert!(violation_index < stopped, "at once");
     assert_eq!(
         judged(&ran).len(),
         Invariant::ALL.len(),

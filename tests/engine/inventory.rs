@@ -17,7 +17,7 @@ const LIMIT: Duration = Duration::from_mins(2);
 #[tokio::test(start_paused = true)]
 async fn a_cluster_is_found_and_spoken_to_by_its_labels() {
     let rig = Rig::new();
-    rig.run_and(&workflow("one", "serial"), "r1", &Stop::new(), true)
+    rig.run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
         .await;
     let runtime: Arc<dyn Runtime> = Arc::new(rig.engine.clone());
     let cluster = cluster::attach(&runtime, "one", LIMIT)
@@ -72,7 +72,7 @@ async fn a_cluster_is_found_and_spoken_to_by_its_labels() {
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_changes_is_followed() {
     let rig = Rig::new();
-    rig.run_and(&workflow("one", "serial"), "r1", &Stop::new(), true)
+    rig.run_with_retain(&workflow("one", "serial"), "r1", &Stop::new(), true)
         .await;
     let runtime: Arc<dyn Runtime> = Arc::new(rig.engine.clone());
     let mut following = Following::new(runtime);

@@ -4,11 +4,11 @@ use joinder::event::{Event, Verdict};
 use joinder::runner::CaseResult;
 use joinder::sys::stop::Stop;
 
-use crate::support::{Ran, Rig, Script, plan};
+use crate::support::{FinishedRun, Rig, Script, plan};
 use crate::wanted_failures::FULL;
 
 /// Runs `init` and this task, which is called `check`, with one known bug of this kubeadm.
-async fn run(rig: &Rig, fails: &str, task: &str) -> Ran {
+async fn run(rig: &Rig, fails: &str, task: &str) -> FinishedRun {
     let workflow = format!(
         "{{version: 2, cluster: {{name: one, controlPlanes: 3}},
            knownBad: [{{issue: x/y#1, kubeadm: {{'1.36': '>=1.36.0'}}, fails: {{step: check, {fails}}}}}],
@@ -18,7 +18,7 @@ async fn run(rig: &Rig, fails: &str, task: &str) -> Ran {
 }
 
 #[track_caller]
-fn assert_result(ran: &Ran, verdict: Verdict, text: &str) {
+fn assert_result(ran: &FinishedRun, verdict: Verdict, text: &str) {
     let on_the_bug = ran.events.iter().find_map(|event| match event {
         Event::Judged { judgement, .. } if judgement.name == "known bad: x/y#1" => Some(judgement),
         _ => None,

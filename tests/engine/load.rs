@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use joinder::event::{ClientCall, Event, Judgement, Moment, Op, Verdict};
 use joinder::sys::stop::Stop;
 
-use crate::support::{Ran, Rig, plan};
+use crate::support::{FinishedRun, Rig, plan};
 
 /// A cluster of three with a load, then these tasks.
-async fn ran(rig: &Rig, tasks: &str) -> Ran {
+async fn ran(rig: &Rig, tasks: &str) -> FinishedRun {
     let text = format!(
         "{{version: 2, load: {{rate: 5, preload: 10MiB}}, cluster: {{name: one, controlPlanes: 3}}, tasks: [
            {{name: init, init: {{}}}},
@@ -27,19 +27,20 @@ async fn ran(rig: &Rig, tasks: &str) -> Ran {
 }
 
 /// All calls with their places in the events.
-fn calls(ran: &Ran) -> Vec<(usize, &ClientCall)> {
-    let told = ran.events.iter().enumerate();
-    told.filter_map(|(at, e)| {
-        if let Event::Called { call } = e {
-            Some((at, call))
-        } else {
-            None
-        }
-    })
-    .collect()
+fn calls(ran: &FinishedRun) -> Vec<(usize, &ClientCall)> {
+    let indexed_events = ran.events.iter().enumerate();
+    indexed_events
+        .filter_map(|(at, e)| {
+            if let Event::Called { call } = e {
+                Some((at, call))
+            } else {
+                None
+            }
+        })
+        .collect()
 }
 
-fn judged(ran: &Ran, task: &str) -> Vec<Judgement> {
+fn judged(ran: &FinishedRun, task: &str) -> Vec<Judgement> {
     let of = |e: &Event| {
         if let Event::Judged {
             task: of,
@@ -55,8 +56,8 @@ fn judged(ran: &Ran, task: &str) -> Vec<Judgement> {
     ran.events.iter().filter_map(of).collect()
 }
 
-fn place(ran: &Ran, is: impl Fn(&Event) -> bool) -> usize {
-    ran.events.iter().position(is).expect("told")
+fn place(ran: &FinishedRun, is: impl Fn(&Event) -> bool) -> usize {
+    ran.events.iter().position(is).expect("such an event")
 }
 
 #[tokio::test(start_paused = true)]
@@ -64,9 +65,9 @@ async fn each_voter_has_its_clients_from_its_vote_to_the_end() {
     let ran = ran(&Rig::new(), "{name: wait, wait: {time: 10s}},").await;
     assert_eq!(ran.result.failed, None, "{}", ran.reason());
     assert!(
-        ran.told().contains("put 10MiB into etcd's store"),
+        ran.messages().contains("put 10MiB into etcd's store"),
         "{}",
-        ran.told()
+        ran.messages()
     );
     let calls = calls(&ran);
     let inited = place(&ran, |e| {
@@ -163,7 +164,7 @@ async fn a_member_that_leaves_is_written_to_no_more_and_one_that_comes_back_is()
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_etcd_forgets_is_found_out_by_the_read_behind_the_step() {
+async fn what_etcd_forgets_is_detected_by_the_read_after_the_step() {
     let rig = Rig::new();
     let forget = "{name: forget, exec: {nodes: first, command: [forget, own/one-control-plane-2/1]}, \
                    expect: {lostWrites: {max: 0}, writeGap: {max: 1h}}},";

@@ -1,10 +1,11 @@
-//! Whole workflows on an engine in memory, with nodes that are played: what happens when engine, node or kubeadm fail, and
-//! in which order it is told.
+//! Whole workflows on an engine in memory, with fake nodes: what happens when engine, node or kubeadm fail, and
+//! in which order events are published. `docker_errors` tests the real client against a scripted API.
 
 mod actions;
 mod agent_errors;
 mod clashes;
 mod clock;
+mod docker_errors;
 mod etcd_alone;
 mod event_order;
 mod exit_codes;

@@ -450,7 +450,7 @@ fn a_learner_that_was_missed_is_not_left_out() {
     let missed = Recording::read("join-parallel").changed(|event| match event {
         Event::Etcd { sample, .. } => {
             sample.members.iter_mut().for_each(|list| {
-                list.retain(|member| !member.learner || !member.is_at([10, 213, 0, 13].into()))
+                list.retain(|member| !member.learner || !member.is_at([10, 213, 0, 13].into()));
             });
             true
         }

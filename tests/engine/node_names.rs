@@ -28,6 +28,6 @@ async fn a_node_with_a_name_of_its_own_joins_is_waited_for_is_reset_and_joins_ag
         (None, false),
         "{}\n{}",
         ran.reason(),
-        ran.told()
+        ran.messages()
     );
 }

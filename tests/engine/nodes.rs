@@ -6,10 +6,10 @@ use joinder::event::{Event, Outcome, Verdict};
 use joinder::sys::stop::Stop;
 use tokio_util::sync::CancellationToken;
 
-use crate::support::{Ran, Rig, Script, plan, workflow};
+use crate::support::{FinishedRun, Rig, Script, plan, workflow};
 
 #[tokio::test(start_paused = true)]
-async fn a_node_that_dies_while_booting_is_told_with_its_last_lines() {
+async fn a_node_that_dies_while_booting_is_reported_with_its_last_lines() {
     let rig = Rig::new();
     rig.engine
         .doom("one-control-plane-2", 7, "systemd: no cgroup\nexiting\n");
@@ -90,7 +90,7 @@ async fn kubeadm_that_never_ends_is_ended_at_the_tasks_limit() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_balancer_that_cannot_be_told_is_the_error_and_kubeadm_does_not_wait_for_it() {
+async fn a_balancer_that_cannot_be_updated_is_the_error_and_kubeadm_does_not_wait_for_it() {
     let rig = Rig::new();
     rig.nodes
         .script("one-control-plane-1", Script::WaitsForBalancer);
@@ -166,7 +166,7 @@ async fn a_failure_that_is_known_does_not_fail_the_run_and_any_other_does() {
                tasks: [{{name: init, init: {{}}}}, {{name: join, join: {{}}}}, {{name: delete, force: true, delete: {{}}}}]}}"
         )
     };
-    let verdict = |ran: &Ran| {
+    let verdict = |ran: &FinishedRun| {
         ran.events.iter().find_map(|e| {
             let Event::Judged { judgement, .. } = e else {
                 return None;
@@ -210,7 +210,7 @@ async fn a_failure_that_is_known_does_not_fail_the_run_and_any_other_does() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_nobody_could_look_at_is_undecided_and_never_passed() {
+async fn what_could_not_be_sampled_is_inconclusive_and_never_passed() {
     let text = "{version: 2, cluster: {name: one}, tasks: [
         {name: init, when: {etcd: '<3.0'}, init: {}},
         {name: look, expect: {members: {voters: 9}, nodes: {ready: 42}}},

@@ -12,7 +12,7 @@ async fn run(cluster: &str, tasks: &str) -> Rig {
         "{{version: 2, cluster: {{name: one, workers: 1, {cluster}}}, tasks: [{tasks}]}}"
     ));
 
-    let ran = rig.run_and(&plan, "r1", &Stop::new(), true).await;
+    let ran = rig.run_with_retain(&plan, "r1", &Stop::new(), true).await;
     assert_eq!(ran.result.failed, None, "{}", ran.reason());
     rig
 }

@@ -15,7 +15,10 @@ use joinder::step::{
 use joinder::sys::stop::Stop;
 use joinder::workflow::{Compare, Named, Selector, Span, When};
 
-use crate::support::{Ran, Rig, Script, alone, numbered, task, with, with_size};
+use crate::support::{
+    FinishedRun, Rig, Script, numbered, plan_after_join, plan_after_join_of_size,
+    plan_without_cluster, task,
+};
 
 fn picks(words: &[&str]) -> Selector {
     Selector(
@@ -95,8 +98,8 @@ fn voters(count: usize) -> Expectations {
 }
 
 /// Runs these tasks on a cluster that is there.
-async fn ran(rig: &Rig, tasks: Vec<Task>) -> Ran {
-    let ran = rig.run(&with(tasks), "r1", &Stop::new()).await;
+async fn ran(rig: &Rig, tasks: Vec<Task>) -> FinishedRun {
+    let ran = rig.run(&plan_after_join(tasks), "r1", &Stop::new()).await;
     assert_eq!(ran.left, [""; 0]);
     ran
 }
@@ -115,7 +118,7 @@ async fn reason(rig: &Rig, step: Step) -> String {
 
 // These two run real processes, which know nothing of a paused clock.
 #[tokio::test]
-async fn a_command_is_heard_and_its_end_is_told_apart() {
+async fn a_commands_output_is_recorded_and_its_ways_to_end_are_distinguished() {
     let rig = Rig::new();
     let (mut slow, missing) = (
         task("slow", cmd("sleep 100")),
@@ -130,7 +133,7 @@ async fn a_command_is_heard_and_its_end_is_told_apart() {
         ..task(name, step)
     };
     slow.ignore_error = true;
-    let mut plan = alone(vec![
+    let mut plan = plan_without_cluster(vec![
         task("good", cmd("echo $GREETING; echo $ARTIFACTS >&2")),
         ignored("bad", cmd("exit 3")),
         ignored("killed", cmd("kill -KILL $$")),
@@ -140,7 +143,7 @@ async fn a_command_is_heard_and_its_end_is_told_apart() {
     ]);
     plan.env = vec![("GREETING".into(), "hello".into())];
     let ran = rig
-        .run_timed(&plan, "r1", &Stop::new(), false, Duration::ZERO)
+        .run_and_settle(&plan, "r1", &Stop::new(), false, Duration::ZERO)
         .await;
     assert_eq!(ran.result, CaseResult::default(), "{:?}", ran.outcomes());
     let output = ran.output();
@@ -170,11 +173,11 @@ async fn a_command_is_heard_and_its_end_is_told_apart() {
     );
     let child = output.last().expect("its id").trim_start_matches(": ");
     assert!(
-        ran.told().contains(&format!(
+        ran.messages().contains(&format!(
             "sh left processes running, which joinder killed: {child} (sleep 1000)"
         )),
         "{}",
-        ran.told()
+        ran.messages()
     );
 }
 
@@ -183,7 +186,7 @@ async fn the_folder_of_artifacts_is_written_out_when_a_process_runs() {
     let rig = Rig::new();
     let text = "{version: 2, tasks: [{name: say, cmd: sh, args: [-c, 'echo {{ .env.ARTIFACTS }}x $ARTIFACTS; pwd'], dir: '{{ .env.ARTIFACTS }}'}]}";
     let ran = rig
-        .run_timed(
+        .run_and_settle(
             &crate::support::plan(text),
             "r1",
             &Stop::new(),
@@ -193,18 +196,18 @@ async fn the_folder_of_artifacts_is_written_out_when_a_process_runs() {
         .await;
     assert_eq!(ran.outcome("say"), Outcome::Passed);
     let output = ran.output();
-    let (told, own) = output[0]
+    let (announced, own) = output[0]
         .trim_start_matches(": ")
         .split_once("x ")
         .expect("both");
     assert!(
-        told == own && told.starts_with('/') && output[1] == format!(": {own}"),
+        announced == own && announced.starts_with('/') && output[1] == format!(": {own}"),
         "{output:?}"
     );
 }
 
 #[tokio::test]
-async fn a_failure_in_a_group_stops_the_others_and_all_are_told() {
+async fn a_failure_in_a_group_stops_the_others_and_all_are_reported() {
     for keep_going in [false, true] {
         let rig = Rig::new();
         let tasks = vec![
@@ -212,9 +215,9 @@ async fn a_failure_in_a_group_stops_the_others_and_all_are_told() {
             task("slow", cmd("sleep 1; echo done")),
             task("quick", Step::Expect),
         ];
-        let plan = alone(vec![group(tasks, keep_going), task("next", cmd("true"))]);
+        let plan = plan_without_cluster(vec![group(tasks, keep_going), task("next", cmd("true"))]);
         let ran = rig
-            .run_timed(&plan, "r1", &Stop::new(), false, Duration::ZERO)
+            .run_and_settle(&plan, "r1", &Stop::new(), false, Duration::ZERO)
             .await;
         assert_eq!(ran.result.failed.as_deref(), Some("group"));
         assert_eq!(
@@ -265,7 +268,7 @@ async fn joins_and_commands_run_side_by_side_and_each_is_judged() {
         });
         join
     });
-    let mut plan = with(vec![group(joins.into(), false)]);
+    let mut plan = plan_after_join(vec![group(joins.into(), false)]);
     plan.tasks.remove(1);
     let mut plan = numbered(plan);
     plan.tasks[1].expect = voters(3);
@@ -301,7 +304,7 @@ async fn joins_and_commands_run_side_by_side_and_each_is_judged() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_skipped_group_tells_of_all_its_tasks() {
+async fn a_skipped_group_reports_all_its_tasks() {
     let rig = Rig::new();
     rig.nodes.program("one-control-plane-1", "false", &[], 1);
     let tasks = vec![task("a", Step::Expect), task("b", Step::Expect)];
@@ -381,9 +384,9 @@ async fn an_exit_code_that_is_not_wanted_fails_on_each_node_that_gives_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn secrets_do_not_stand_in_what_commands_say() {
+async fn secrets_are_removed_from_the_output_of_commands() {
     let rig = Rig::new();
-    let plan = with(vec![
+    let plan = plan_after_join(vec![
         task("time", pause(Duration::from_mins(2))),
         task("it", Step::Exec(exec(&["cp2"], &["show"]))),
     ]);
@@ -413,9 +416,9 @@ async fn secrets_do_not_stand_in_what_commands_say() {
 #[tokio::test(start_paused = true)]
 async fn kubeadm_gets_the_documents_of_a_workflow() {
     let rig = Rig::new();
-    let mut plan = with(vec![task("time", pause(Duration::from_mins(2)))]);
+    let mut plan = plan_after_join(vec![task("time", pause(Duration::from_mins(2)))]);
     plan.cluster.kubeadm = Some("kind: JoinConfiguration\ndryRun: true".into());
-    let look = async {
+    let read_document = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
         String::from_utf8(
             rig.engine
@@ -425,7 +428,7 @@ async fn kubeadm_gets_the_documents_of_a_workflow() {
         .expect("text")
     };
     let stop = Stop::new();
-    let (_, document) = tokio::join!(rig.run(&plan, "r1", &stop), look);
+    let (_, document) = tokio::join!(rig.run(&plan, "r1", &stop), read_document);
     assert!(
         document.contains("\ndryRun: true\n") && document.contains("\ndiscovery:\n"),
         "{document}"
@@ -484,7 +487,7 @@ async fn a_limit_and_a_stop_end_a_command_in_its_node() {
         )
     );
     let stop = Stop::new();
-    let plan = with(vec![endless()]);
+    let plan = plan_after_join(vec![endless()]);
     let signal = async {
         tokio::time::sleep(Duration::from_mins(1)).await;
         stop.soft.cancel();
@@ -585,7 +588,7 @@ async fn files_go_in_and_out() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn waits_end_when_all_are_so_and_say_what_they_saw_when_not() {
+async fn waits_end_when_all_nodes_match_or_report_what_they_last_saw() {
     let rig = Rig::new();
     let states = [State::Running, State::ApiServer, State::Voter, State::Ready];
     let mut tasks: Vec<_> = states
@@ -606,7 +609,7 @@ async fn waits_end_when_all_are_so_and_say_what_they_saw_when_not() {
         "{took:?}"
     );
 
-    let mut plan = with(vec![task(
+    let mut plan = plan_after_join(vec![task(
         "it",
         Step::Wait(Wait {
             within: Some(Span(Duration::from_secs(5))),
@@ -625,9 +628,9 @@ async fn waits_end_when_all_are_so_and_say_what_they_saw_when_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wait_without_a_limit_of_its_own_ends_with_the_task_and_says_what_it_saw() {
+async fn a_wait_without_a_timeout_ends_with_the_task_and_reports_what_it_last_saw() {
     let rig = Rig::new();
-    let mut plan = with(vec![task("it", Step::Wait(wait(State::Ready)))]);
+    let mut plan = plan_after_join(vec![task("it", Step::Wait(wait(State::Ready)))]);
     plan.tasks[1].step = Step::Join(Join {
         nodes: Some(picks(&["cp2"])),
         ..Default::default()
@@ -672,10 +675,10 @@ async fn versions_decide_what_is_run_and_judged() {
     );
     assert_eq!(ran.outcome("new"), Outcome::Passed);
     assert!(
-        ran.told()
+        ran.messages()
             .contains("members is not judged: kubernetes <1.30 is wanted, this is v1.36.3"),
         "{}",
-        ran.told()
+        ran.messages()
     );
 }
 
@@ -696,10 +699,10 @@ async fn logs_go_where_they_are_wanted() {
     .await;
     assert_eq!(ran.outcome("it"), Outcome::Passed);
     assert!(
-        ran.told()
+        ran.messages()
             .contains(&format!("logs of the nodes are in {to}")),
         "{}",
-        ran.told()
+        ran.messages()
     );
     assert!(dir.path().join("one-worker-1/kubelet.log").exists());
 }
@@ -735,16 +738,17 @@ async fn what_is_restarted_runs_again_and_is_watched_again() {
             "kube-apiserver of one-control-plane-2",
         ] {
             assert!(
-                ran.told().contains(&format!("{what} is running again ")),
+                ran.messages()
+                    .contains(&format!("{what} is running again ")),
                 "{what}: {}",
-                ran.told()
+                ran.messages()
             );
         }
         let restarted = ran
             .events
             .iter()
             .position(|e| matches!(e, Event::TaskFinished { name, .. } if name == "node"))
-            .expect("told");
+            .expect("such an event");
         let seen_again =
             |e: &Event| matches!(e, Event::Etcd { node, .. } if node == "one-control-plane-3");
         let before =
@@ -781,7 +785,7 @@ async fn what_does_not_come_back_is_named() {
         target: "one-control-plane-3".into(),
         times: usize::MAX,
     };
-    let plan = with(vec![
+    let plan = plan_after_join(vec![
         task("time", pause(Duration::from_mins(2))),
         task(
             "it",
@@ -832,7 +836,8 @@ async fn every_call_of_these_steps_fails_once_and_leaves_nothing() {
         ]
     };
     let rig = Rig::new();
-    rig.run(&with_size(2, 0, tasks()), "r1", &Stop::new()).await;
+    rig.run(&plan_after_join_of_size(2, 0, tasks()), "r1", &Stop::new())
+        .await;
     let calls = rig.engine.calls();
     let begin = calls
         .iter()
@@ -847,7 +852,9 @@ async fn every_call_of_these_steps_fails_once_and_leaves_nothing() {
         for way in [Way::Refuse(Fault::Other), Way::Hang] {
             let rig = Rig::new();
             rig.engine.disturb(Which::Nth(nth + 1), way);
-            let ran = rig.run(&with_size(2, 0, tasks()), "r1", &Stop::new()).await;
+            let ran = rig
+                .run(&plan_after_join_of_size(2, 0, tasks()), "r1", &Stop::new())
+                .await;
             let what = format!("{call:?} {way:?}: {:?}", ran.outcomes());
             assert_eq!((ran.left.len(), ran.result.left), (0, false), "{what}");
             // a wait looks again
@@ -860,7 +867,9 @@ async fn every_call_of_these_steps_fails_once_and_leaves_nothing() {
     rig.nodes.script("one-control-plane-2", Script::Hangs);
     rig.engine.ring(begin + 1, stop.soft.clone());
     assert_eq!(
-        rig.run(&with_size(2, 0, tasks()), "r1", &stop).await.left,
+        rig.run(&plan_after_join_of_size(2, 0, tasks()), "r1", &stop)
+            .await
+            .left,
         [""; 0]
     );
 }

@@ -7,7 +7,7 @@ use joinder::event::{Event, Evidence, Outcome, Verdict};
 use joinder::plan::Plan;
 use joinder::sys::stop::Stop;
 
-use crate::support::{Ran, Rig, Script, plan, workflow};
+use crate::support::{FinishedRun, Rig, Script, plan, workflow};
 use crate::wanted_failures::FULL;
 
 /// The number of calls of an undisturbed run.
@@ -42,7 +42,7 @@ async fn a_soft_stop_at_every_call_leaves_nothing() {
 }
 
 /// Runs a plan, and stops it softly after this time.
-async fn stopped_after(time: Duration, rig: &Rig, plan: &Plan) -> Ran {
+async fn stopped_after(time: Duration, rig: &Rig, plan: &Plan) -> FinishedRun {
     let stop = Stop::new();
     let signal = async {
         tokio::time::sleep(time).await;
@@ -52,7 +52,7 @@ async fn stopped_after(time: Duration, rig: &Rig, plan: &Plan) -> Ran {
 }
 
 /// Asserts that a run counts as stopped, and that no task or verdict has failed.
-fn assert_only_stopped(ran: &Ran, what: &str) {
+fn assert_only_stopped(ran: &FinishedRun, what: &str) {
     assert_eq!(
         (ran.result.stopped, ran.result.failed.as_deref()),
         (true, None),
@@ -200,15 +200,15 @@ async fn a_hard_stop_at_every_call_ends_at_once_and_names_what_is_left() {
         let what = format!(
             "hard stop at call {nth}: {:?} {:?}",
             ran.outcomes(),
-            ran.told_left()
+            ran.reported_leftovers()
         );
         assert!(ran.took < Duration::from_secs(5), "{what}: {:?}", ran.took);
         assert_eq!(ran.result.left, !ran.left.is_empty(), "{what}");
         for left in &ran.left {
             assert!(
-                ran.told_left()
+                ran.reported_leftovers()
                     .iter()
-                    .any(|told| told.starts_with(left.as_str())),
+                    .any(|reported| reported.starts_with(left.as_str())),
                 "{left} is not told: {what}"
             );
         }
@@ -246,10 +246,10 @@ async fn a_hard_stop_does_not_wait_for_an_engine_that_hangs() {
     let (ran, ()) = tokio::join!(rig.run(&plan, "r1", &stop), late);
     assert!(ran.took < Duration::from_secs(20), "{:?}", ran.took);
     assert!(ran.result.left);
-    let told = ran.told_left().join("\n");
+    let reported = ran.reported_leftovers().join("\n");
     assert!(
-        told.contains("io.joinder.run=r1"),
-        "how to find what could not even be listed: {told}"
+        reported.contains("io.joinder.run=r1"),
+        "how to find what could not even be listed: {reported}"
     );
 }
 

@@ -3,12 +3,12 @@
 use joinder::event::Event;
 use joinder::sys::stop::Stop;
 
-use crate::support::{Ran, Rig, Script, plan};
+use crate::support::{FinishedRun, Rig, Script, plan};
 
 pub(crate) const FULL: &str =
     "error execution phase etcd-join: etcdserver: too many learner members in cluster";
 
-async fn run(joins: &str) -> Ran {
+async fn run(joins: &str) -> FinishedRun {
     let rig = Rig::new();
     rig.nodes.script("one-control-plane-3", Script::Fails(FULL));
     let plan = plan(&format!(
@@ -28,7 +28,7 @@ async fn a_join_that_fails_as_it_should_does_not_end_the_run() {
         (ran.result.failed.as_deref(), ran.result.inconclusive),
         (None, false),
         "{}",
-        ran.told()
+        ran.messages()
     );
     assert!(
         ran.outcomes()[2].passed(),
@@ -49,7 +49,7 @@ async fn another_error_another_node_or_no_word_of_it_counts() {
             ran.result.failed.as_deref(),
             Some("join"),
             "{joins}: {}",
-            ran.told()
+            ran.messages()
         );
         assert!(
             !ran.outcomes()[2].passed(),
@@ -72,7 +72,7 @@ async fn what_the_oracle_cannot_predict_is_inconclusive() {
         (ran.result.failed.as_deref(), ran.result.inconclusive),
         (None, true),
         "{}",
-        ran.told()
+        ran.messages()
     );
 }
 
@@ -87,7 +87,7 @@ async fn of_a_node_that_another_join_has_left_its_files_in_nothing_is_predicted(
            {name: delete, force: true, delete: {}}]}",
     );
     let ran = rig.run(&plan, "r1", &Stop::new()).await;
-    assert!(ran.result.inconclusive, "{}", ran.told());
+    assert!(ran.result.inconclusive, "{}", ran.messages());
     let judged = |event: &Event| {
         let Event::Judged { judgement, .. } = event else {
             return None;

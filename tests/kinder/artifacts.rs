@@ -9,7 +9,7 @@ use std::process::Stdio;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::support::{Ran, Rig};
+use super::support::{ProcessOutput, Rig};
 
 const PROGRAMS: [&str; 3] = ["kubeadm", "kubectl", "kubelet"];
 const IMAGES: [&str; 4] = [
@@ -41,7 +41,7 @@ impl Rig {
         rig
     }
 
-    fn get(&self, args: &[&str]) -> Ran {
+    fn get(&self, args: &[&str]) -> ProcessOutput {
         self.joinder(&[&["get", "build-artifacts"], args].concat())
     }
 }
@@ -49,11 +49,11 @@ impl Rig {
 #[test]
 fn a_label_leads_to_all_files_and_the_version_and_what_came_is_a_source_again() {
     let rig = Rig::with_release("v1.37.2");
-    let ran = rig.get(&["release/stable", "to"]).ends(0);
+    let ran = rig.get(&["release/stable", "to"]).assert_exit_code(0);
     assert!(
-        ran.err.contains("labels/release/v1.37.2/bin/linux/") && ran.err.ends_with("in to\n"),
+        ran.stderr.contains("labels/release/v1.37.2/bin/linux/") && ran.stderr.ends_with("in to\n"),
         "{}",
-        ran.err
+        ran.stderr
     );
     let mut all = [&PROGRAMS[..], &IMAGES, &["version"]].concat();
     all.sort_unstable();
@@ -65,7 +65,7 @@ fn a_label_leads_to_all_files_and_the_version_and_what_came_is_a_source_again() 
     );
     fs::create_dir(rig.path("again")).expect("made");
     for source in ["./to", &format!("file://{}", rig.path("to").display())] {
-        rig.get(&[source, "again"]).ends(0);
+        rig.get(&[source, "again"]).assert_exit_code(0);
         assert_eq!(rig.names("again"), all, "{source}");
     }
 }
@@ -79,14 +79,14 @@ fn one_flag_takes_some_files_without_the_version_and_two_are_refused() {
         ("--only-images", &IMAGES),
     ] {
         let rig = Rig::with_release("v1.37.2");
-        rig.get(&["v1.37.2", "to", flag]).ends(0);
+        rig.get(&["v1.37.2", "to", flag]).assert_exit_code(0);
         assert_eq!(rig.names("to"), want, "{flag}");
     }
     let rig = Rig::with_release("v1.37.2");
     assert!(
         rig.get(&["v1.37.2", "to", "--only-kubeadm", "--only-images"])
-            .ends(2)
-            .err
+            .assert_exit_code(2)
+            .stderr
             .contains("cannot be used with")
     );
     assert_eq!(rig.names("to"), [""; 0]);
@@ -107,22 +107,22 @@ fn artifacts_are_released_files_under_both_names() {
             to,
             &["get", verb, "--only-kubeadm", "--loglevel=debug", "v1.37.2"],
         )
-        .ends(0);
+        .assert_exit_code(0);
         assert!(rig.names(to).contains(&"kubeadm".to_owned()), "{verb}");
     }
     fs::create_dir_all(rig.path("to/e")).expect("made");
     rig.joinder(&["get", "artifacts", "--only-kubeadm", "v1.37.2", "to/e"])
-        .ends(0);
+        .assert_exit_code(0);
     assert_eq!(rig.names("to/e"), ["kubeadm"]);
 }
 
 #[test]
-fn what_is_wrong_with_a_source_is_told() {
+fn what_is_wrong_with_a_source_is_reported() {
     let rig = Rig::with_release("v1.37.2");
     rig.write("few/kubeadm", "x");
     rig.write("few/kubeadm.sha256", &"0".repeat(64));
     let dir = rig.path("").display().to_string();
-    let mut told = String::new();
+    let mut transcript = String::new();
     for args in [
         &["v1.99.0", "to"][..],
         &["ci/none", "to"],
@@ -135,22 +135,22 @@ fn what_is_wrong_with_a_source_is_told() {
         &["", "to"],
     ] {
         let ran = rig.get(args);
-        assert!(matches!(ran.code, Some(2 | 4)), "{args:?}: {}", ran.err);
+        assert!(matches!(ran.code, Some(2 | 4)), "{args:?}: {}", ran.stderr);
         let _ = write!(
-            told,
+            transcript,
             "$ get build-artifacts {}\n{}\n",
             args.join(" "),
-            ran.err.replace(&dir, "…/").replace(arch(), "ARCH")
+            ran.stderr.replace(&dir, "…/").replace(arch(), "ARCH")
         );
     }
     assert_eq!(rig.names("to"), [""; 0]);
-    insta::assert_snapshot!("sources_that_are_none", told);
+    insta::assert_snapshot!("sources_that_are_none", transcript);
 }
 
 #[test]
-fn what_is_wrong_with_a_variants_flags_is_told_before_anything_is_made() {
+fn what_is_wrong_with_a_variants_flags_is_reported_before_anything_is_made() {
     let rig = Rig::new();
-    let mut told = String::new();
+    let mut transcript = String::new();
     for args in [
         &["--with-path", "a"][..],
         &["--with-path", "a:b"],
@@ -163,15 +163,15 @@ fn what_is_wrong_with_a_variants_flags_is_told_before_anything_is_made() {
     ] {
         let ran = rig
             .joinder(&[&["build", "node-image-variant"], args].concat())
-            .ends(2);
+            .assert_exit_code(2);
         let _ = write!(
-            told,
+            transcript,
             "$ build node-image-variant {}\n{}\n",
             args.join(" "),
-            ran.err
+            ran.stderr
         );
     }
-    insta::assert_snapshot!("flags_of_a_variant_that_are_none", told);
+    insta::assert_snapshot!("flags_of_a_variant_that_are_none", transcript);
 }
 
 /// No engine, but nothing is wrong with the words.
@@ -196,15 +196,19 @@ fn a_variant_takes_all_flags_of_kinders_under_each_of_its_names() {
             "--loglevel=debug",
         ]);
         assert!(
-            ran.code == Some(1) && ran.err.contains("the container engine"),
+            ran.code == Some(1) && ran.stderr.contains("the container engine"),
             "{verb}: {}",
-            ran.err
+            ran.stderr
         );
     }
     let ran = rig
         .kinder(&["build", "nv", "--with-kubeadm-additional-images"])
-        .ends(1);
-    assert!(ran.err.contains("the container engine"), "{}", ran.err);
+        .assert_exit_code(1);
+    assert!(
+        ran.stderr.contains("the container engine"),
+        "{}",
+        ran.stderr
+    );
 }
 
 #[test]
@@ -239,6 +243,6 @@ fn a_signal_in_a_download_leaves_nothing() {
         Signal::SIGINT,
     )
     .expect("sent");
-    Ran::of(child.wait_with_output().expect("it ends")).ends(130);
+    ProcessOutput::new(child.wait_with_output().expect("it ends")).assert_exit_code(130);
     assert_eq!(rig.names("to"), [""; 0]);
 }

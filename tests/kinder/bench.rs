@@ -5,32 +5,35 @@ use std::process::Command;
 
 use joinder::sys::env;
 
-use super::support::{Ran, Rig};
+use super::support::{ProcessOutput, Rig};
 
-/// Has what the script needs; in CI it must be there.
-fn may_run() -> bool {
-    let there = Command::new("jq").arg("--version").output().is_ok();
-    assert!(there || !env::in_ci(), "did NOT run: jq is not there");
-    there
+/// The script needs jq. In CI it must be there.
+fn has_jq() -> bool {
+    let is_installed = Command::new("jq").arg("--version").output().is_ok();
+    assert!(
+        is_installed || !env::in_ci(),
+        "did NOT run: jq is not there"
+    );
+    is_installed
 }
 
 /// A joinder whose runs are one that was recorded, and a kinder that writes down how it is called.
-fn rig(kinder: &str) -> Rig {
+fn rig_with_kinder(script: &str) -> Rig {
     let rig = Rig::new();
     let events = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/joined/events.jsonl");
-    rig.program(
+    rig.add_program(
         "joinder",
         &format!("grep -h discovery: \"$2\" >>\"$CALLS\"; while [ $# -gt 0 ]; do [ \"$1\" = --artifacts ] && at=$2; shift; done; mkdir -p \"$at\"; cp {} \"$at\"", events.display()),
     );
-    rig.program(
+    rig.add_program(
         "kinder",
-        &format!("echo \"kinder $*\" >>\"$CALLS\"; {kinder}"),
+        &format!("echo \"kinder $*\" >>\"$CALLS\"; {script}"),
     );
-    rig.program("docker", "exit 1");
+    rig.add_program("docker", "exit 1");
     rig
 }
 
-fn bench(rig: &Rig, args: &[&str]) -> Ran {
+fn bench(rig: &Rig, args: &[&str]) -> ProcessOutput {
     let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("scripts/bench"));
     let path = env::var("PATH").expect("a path");
     command
@@ -43,24 +46,30 @@ fn bench(rig: &Rig, args: &[&str]) -> Ran {
         .env("NODES", "3")
         .env("ORDERS", "parallel")
         .env_remove("IMAGE");
-    Ran::of(command.output().expect("it starts"))
+    ProcessOutput::new(command.output().expect("it starts"))
+}
+
+fn calls_of_round(round: u8) -> String {
+    let image = "joinder/node:v1.36.3-etcd3.6.16";
+    format!(
+        "  discovery: file\n  discovery: token\n\
+         kinder create cluster --image={image} --control-plane-nodes=3 --name=bench-3-{round}\n\
+         kinder do kubeadm-init --name=bench-3-{round}\n\
+         kinder do kubeadm-join --name=bench-3-{round}\n\
+         kinder delete cluster --name=bench-3-{round}\n"
+    )
 }
 
 #[test]
-fn kinder_is_measured_beside_joinder_on_the_same_image() {
-    if !may_run() {
+fn kinder_and_joinder_are_measured_on_the_same_image() {
+    if !has_jq() {
         return;
     }
     // some CPU time that is no rounding
-    let rig = rig("n=0; while [ $n -lt 20000 ]; do n=$((n + 1)); done");
-    let ran = bench(&rig, &["--kinder", "bin/kinder", "2"]).ends(0);
-    let run = |n: u8| {
-        let image = "joinder/node:v1.36.3-etcd3.6.16";
-        format!(
-            "  discovery: file\n  discovery: token\nkinder create cluster --image={image} --control-plane-nodes=3 --name=bench-3-{n}\nkinder do kubeadm-init --name=bench-3-{n}\nkinder do kubeadm-join --name=bench-3-{n}\nkinder delete cluster --name=bench-3-{n}\n"
-        )
-    };
-    assert_eq!(rig.read("calls"), run(1) + &run(2));
+    let rig = rig_with_kinder("n=0; while [ $n -lt 20000 ]; do n=$((n + 1)); done");
+    let ran = bench(&rig, &["--kinder", "bin/kinder", "2"]).assert_exit_code(0);
+
+    assert_eq!(rig.read("calls"), calls_of_round(1) + &calls_of_round(2));
     for part in [
         "Command: `NODES=\"3\" ORDERS=\"parallel\" scripts/bench --kinder … 2`",
         "| joinder | parallel | 3 | 2 |",
@@ -72,27 +81,29 @@ fn kinder_is_measured_beside_joinder_on_the_same_image() {
         "- The engine refuses --privileged",
     ] {
         assert!(
-            ran.out.contains(part),
+            ran.stdout.contains(part),
             "{part} in\n{}\n{}",
-            ran.out,
-            ran.err
+            ran.stdout,
+            ran.stderr
         );
     }
-    let without = bench(&self::rig("exit 1"), &["1"]).ends(0).out;
+    let without_kinder = bench(&rig_with_kinder("exit 1"), &["1"])
+        .assert_exit_code(0)
+        .stdout;
     assert!(
-        without.contains("kinder was not measured: --kinder was not given.")
-            && !without.contains("over kinder"),
-        "{without}"
+        without_kinder.contains("kinder was not measured: --kinder was not given.")
+            && !without_kinder.contains("over kinder"),
+        "{without_kinder}"
     );
 }
 
 #[test]
 fn a_kinder_that_fails_has_its_cluster_removed_and_no_figure() {
-    if !may_run() {
+    if !has_jq() {
         return;
     }
-    let rig = rig("case \"$*\" in *kubeadm-init*) exit 1 ;; esac");
-    let ran = bench(&rig, &["--kinder=bin/kinder", "1"]).ends(1);
+    let rig = rig_with_kinder("case \"$*\" in *kubeadm-init*) exit 1 ;; esac");
+    let ran = bench(&rig, &["--kinder=bin/kinder", "1"]).assert_exit_code(1);
     let calls = rig.read("calls");
     assert!(
         !calls.contains("kubeadm-join")
@@ -100,15 +111,16 @@ fn a_kinder_that_fails_has_its_cluster_removed_and_no_figure() {
         "{calls}"
     );
     assert!(
-        ran.out.contains("| kinder | serial | 3 | 0 of 1 |") && !ran.out.contains("over kinder"),
+        ran.stdout.contains("| kinder | serial | 3 | 0 of 1 |")
+            && !ran.stdout.contains("over kinder"),
         "{}",
-        ran.out
+        ran.stdout
     );
-    assert!(ran.err.contains("some runs failed"), "{}", ran.err);
+    assert!(ran.stderr.contains("some runs failed"), "{}", ran.stderr);
     assert!(
         bench(&rig, &["--kinder", "none", "1"])
-            .ends(1)
-            .err
+            .assert_exit_code(1)
+            .stderr
             .contains("is no program")
     );
 }

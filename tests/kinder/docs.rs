@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 /// Functions in all sources, and names of bad files.
-fn there() -> BTreeSet<String> {
+fn known_names() -> BTreeSet<String> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut open = vec![root.join("src"), root.join("tests")];
     let mut names = BTreeSet::new();
@@ -40,17 +40,17 @@ fn there() -> BTreeSet<String> {
 
 #[test]
 fn every_row_names_what_holds_it() {
-    let there = there();
+    let known_names = known_names();
     let text = fs::read_to_string(
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/kinder/compatibility.md"),
     )
     .expect("there");
     let mut rows = 0;
     // other tables have other columns
-    let mut is_one = false;
+    let mut is_in_table = false;
     for line in text.lines() {
-        is_one = line.starts_with("| what |") || is_one && line.starts_with('|');
-        if !is_one || !line.starts_with("| ") || line.starts_with("| what |") {
+        is_in_table = line.starts_with("| what |") || is_in_table && line.starts_with('|');
+        if !is_in_table || !line.starts_with("| ") || line.starts_with("| what |") {
             continue;
         }
         let cells: Vec<String> = line
@@ -69,7 +69,7 @@ fn every_row_names_what_holds_it() {
             continue;
         }
         assert!(
-            there.contains(test.trim_matches('`')),
+            known_names.contains(test.trim_matches('`')),
             "{what}: there is no test {test}"
         );
         rows += 1;

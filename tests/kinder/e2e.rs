@@ -7,7 +7,7 @@ use std::process::Stdio;
 use nix::sys::signal::Signal;
 
 use super::stops::signal;
-use super::support::{Ran, Rig, runs};
+use super::support::{ProcessOutput, Rig, is_running};
 
 /// Writes down its arguments, one a line, and says something on each stream.
 const RECORD: &str = "printf '%s\\n' \"$(basename \"$0\")\" \"$@\" >\"$0.called\"; env >\"$0.env\"; echo from ginkgo; echo to stderr >&2";
@@ -107,12 +107,12 @@ fn the_suite_of_kubernetes_gets_kinders_flags() {
             &["--disable-log-dump=false", "--kubeconfig=kc"],
         ),
     ] {
-        let ran = rig.kinder(&[&all[..], more].concat()).ends(0);
+        let ran = rig.kinder(&[&all[..], more].concat()).assert_exit_code(0);
         assert_eq!(
-            (ran.out.as_str(), ran.err.ends_with("to stderr\n")),
+            (ran.stdout.as_str(), ran.stderr.ends_with("to stderr\n")),
             ("from ginkgo\n", true),
             "{}",
-            ran.err
+            ran.stderr
         );
         assert_eq!(
             rig.called(),
@@ -145,7 +145,7 @@ fn the_suite_of_kubeadm_gets_kinders_flags() {
             ]
             .concat(),
         )
-        .ends(0);
+        .assert_exit_code(0);
         let suite = [
             "k8s/_output/local/bin/e2e_kubeadm.test",
             "--",
@@ -169,55 +169,59 @@ fn a_suite_that_fails_is_1_for_kinder_and_100_for_joinder() {
     let args = ["test", "e2e", "--kube-root=k8s", "--kubeconfig=kc"];
     assert!(
         rig.kinder(&args)
-            .ends(1)
-            .err
+            .assert_exit_code(1)
+            .stderr
             .contains("ginkgo: exit code 197")
     );
-    rig.joinder(&args).ends(100);
+    rig.joinder(&args).assert_exit_code(100);
     for wrong in ["--ginkgo-flags=--v", "--test-flags=x", "--parallel=yes"] {
-        rig.kinder(&[&args[..], &[wrong]].concat()).ends(1);
-        rig.joinder(&[&args[..], &[wrong]].concat()).ends(2);
+        rig.kinder(&[&args[..], &[wrong]].concat())
+            .assert_exit_code(1);
+        rig.joinder(&[&args[..], &[wrong]].concat())
+            .assert_exit_code(2);
     }
     // the cluster is asked for where no file is named
     assert!(
         rig.joinder(&args[..3])
-            .ends(4)
-            .err
+            .assert_exit_code(4)
+            .stderr
             .contains("the container engine")
     );
 }
 
 #[test]
-fn a_suite_that_is_not_there_is_built_or_said_to_be_missing() {
+fn a_suite_that_is_not_there_is_built_or_reported_as_missing() {
     let rig = Rig::new();
     let args = ["test", "e2e-kubeadm", "--kube-root=k8s", "--kubeconfig=kc"];
-    let ran = rig.joinder(&args).ends(4);
-    assert!(ran.err.contains("no ginkgo below k8s"), "{}", ran.err);
+    let ran = rig.joinder(&args).assert_exit_code(4);
+    assert!(ran.stderr.contains("no ginkgo below k8s"), "{}", ran.stderr);
     rig.write("k8s/Makefile", "");
-    let dry = rig.joinder(&[&args[..], &["--dry-run"]].concat()).ends(0);
+    let dry = rig
+        .joinder(&[&args[..], &["--dry-run"]].concat())
+        .assert_exit_code(0);
     assert_eq!(
-        dry.out,
+        dry.stdout,
         "make -C k8s WHAT=github.com/onsi/ginkgo/v2/ginkgo\nmake -C k8s WHAT=test/e2e_kubeadm/e2e_kubeadm.test\nginkgo --no-color=true '--skip=\\[copy-certs\\]' e2e_kubeadm.test -- --kubeconfig=kc\n"
     );
-    rig.program("make", "exit 2");
+    rig.add_program("make", "exit 2");
     assert!(
         rig.joinder(&args)
-            .ends(100)
-            .err
+            .assert_exit_code(100)
+            .stderr
             .contains("make: exit code 2")
     );
-    rig.program("make", "mkdir -p k8s/_output/bin; for name in ginkgo e2e_kubeadm.test; do printf '#!/bin/sh\\necho \"$@\"\\n' >k8s/_output/bin/$name; chmod +x k8s/_output/bin/$name; done");
-    let ran = rig.joinder(&args).ends(0);
+    rig.add_program("make", "mkdir -p k8s/_output/bin; for name in ginkgo e2e_kubeadm.test; do printf '#!/bin/sh\\necho \"$@\"\\n' >k8s/_output/bin/$name; chmod +x k8s/_output/bin/$name; done");
+    let ran = rig.joinder(&args).assert_exit_code(0);
     assert_eq!(
-        ran.out,
+        ran.stdout,
         "--no-color=true --skip=\\[copy-certs\\] k8s/_output/bin/e2e_kubeadm.test -- --kubeconfig=kc\n"
     );
     assert!(
-        ran.err
+        ran.stderr
             .contains("$ make -C k8s WHAT=github.com/onsi/ginkgo/v2/ginkgo\n")
-            && !ran.err.contains("WHAT=test"),
+            && !ran.stderr.contains("WHAT=test"),
         "{}",
-        ran.err
+        ran.stderr
     );
 }
 
@@ -226,12 +230,12 @@ fn sources_are_looked_for_where_go_has_them() {
     let rig = Rig::new();
     let args = ["test", "e2e", "--kubeconfig=kc", "--dry-run"];
     let run = |go: &str, path: Option<&str>| {
-        rig.program("go", go);
+        rig.add_program("go", go);
         let mut command = rig.command(&args);
         command
             .env_remove("GOPATH")
             .envs(path.map(|path| ("GOPATH", path)));
-        Ran::of(command.output().expect("it starts"))
+        ProcessOutput::new(command.output().expect("it starts"))
     };
     let there = rig.path("go/src/k8s.io/kubernetes");
     rig.write("go/src/k8s.io/kubernetes/Makefile", "");
@@ -239,17 +243,22 @@ fn sources_are_looked_for_where_go_has_them() {
     let wanted = format!("make -C {} ", there.display());
     assert!(
         run("exit 1", Some(&format!("/nowhere:{root}")))
-            .ends(0)
-            .out
+            .assert_exit_code(0)
+            .stdout
             .starts_with(&wanted)
     );
     assert!(
         run(&format!("echo {root}"), None)
-            .ends(0)
-            .out
+            .assert_exit_code(0)
+            .stdout
             .starts_with(&wanted)
     );
-    assert!(run("exit 1", None).ends(4).err.contains("set --kube-root"));
+    assert!(
+        run("exit 1", None)
+            .assert_exit_code(4)
+            .stderr
+            .contains("set --kube-root")
+    );
 }
 
 #[test]
@@ -267,7 +276,7 @@ fn a_signal_ends_ginkgo_and_what_it_started() {
         .expect("it starts");
     rig.wait_for("pid", "\n");
     signal(&child, Signal::SIGTERM);
-    let ran = Ran::of(child.wait_with_output().expect("it ends")).ends(143);
-    assert_eq!(ran.out, "up\nended\n");
-    assert!(!runs(&rig.read("pid")));
+    let ran = ProcessOutput::new(child.wait_with_output().expect("it ends")).assert_exit_code(143);
+    assert_eq!(ran.stdout, "up\nended\n");
+    assert!(!is_running(&rig.read("pid")));
 }

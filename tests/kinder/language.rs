@@ -6,12 +6,12 @@ use std::net::TcpListener;
 use super::support::Rig;
 
 /// A task that says all its arguments, one a line.
-const SAY: &str = "tasks:\n- cmd: printf\n  args: ['%s\\n', ";
+const PRINT_ARGS_TASK: &str = "tasks:\n- cmd: printf\n  args: ['%s\\n', ";
 
 /// What the arguments of one task come to.
-fn said(head: &str, args: &str) -> Vec<String> {
-    let rig = Rig::with(&format!("version: 1\n{head}{SAY}{args}]\n"));
-    rig.test(&[]).ends(0);
+fn expanded_args(head: &str, args: &str) -> Vec<String> {
+    let rig = Rig::with_workflow(&format!("version: 1\n{head}{PRINT_ARGS_TASK}{args}]\n"));
+    rig.test(&[]).assert_exit_code(0);
     output(&rig.read("art/task-00-log.txt"))
 }
 
@@ -27,11 +27,11 @@ fn output(log: &str) -> Vec<String> {
 }
 
 #[test]
-fn scalars_in_fields_for_texts_are_written_anew_as_yaml_1_1_has_them() {
+fn scalars_in_fields_for_texts_are_rewritten_as_yaml_1_1_has_them() {
     let head = "vars: {a: 1.30, b: 010, c: 0x10, d: 1_000, e: yes, f: null, g: 1e3, h: 0.00001, i: 3, j: \"1.30\", k: !!str 1.30}\n";
     let args = "'{{ .vars.a }} {{ .vars.b }} {{ .vars.c }} {{ .vars.d }} {{ .vars.e }} [{{ .vars.f }}] {{ .vars.g }} {{ .vars.h }} {{ .vars.i }} {{ .vars.j }} {{ .vars.k }}', off, 0o17, ~";
     assert_eq!(
-        said(head, args),
+        expanded_args(head, args),
         [
             "1.3 8 16 1000 true [] 1000 1e-05 3 1.30 1.30",
             "false",
@@ -44,22 +44,23 @@ fn scalars_in_fields_for_texts_are_written_anew_as_yaml_1_1_has_them() {
 #[test]
 fn keys_are_found_in_any_case_and_booleans_among_them_are_booleans() {
     assert_eq!(
-        said(
+        expanded_args(
             "VARS: {n: x, \"y\": z}\nSummary: s\n",
             "'{{ .vars.false }}{{ .vars.y }}'"
         ),
         ["xz"]
     );
-    let rig = Rig::with("VERSION: 1\nTASKS:\n- {NAME: a, Cmd: 'false', IgnoreERROR: On}\n");
-    rig.test(&[]).ends(0);
+    let rig =
+        Rig::with_workflow("VERSION: 1\nTASKS:\n- {NAME: a, Cmd: 'false', IgnoreERROR: On}\n");
+    rig.test(&[]).assert_exit_code(0);
 }
 
 #[test]
 fn only_the_first_document_is_read_and_merge_keys_are_understood() {
-    let rig = Rig::with(
+    let rig = Rig::with_workflow(
         "version: 1\nvars: &v {a: x}\nenv:\n  <<: *v\n  b: why\ntasks:\n- {cmd: printenv, args: [a, b]}\n---\nversion: [nonsense\n",
     );
-    rig.test(&[]).ends(0);
+    rig.test(&[]).assert_exit_code(0);
     assert_eq!(output(&rig.read("art/task-00-log.txt")), ["x", "why"]);
 }
 
@@ -67,13 +68,13 @@ fn only_the_first_document_is_read_and_merge_keys_are_understood() {
 fn a_var_may_ask_for_a_later_one_and_for_the_environment() {
     let head = "vars: {a: '{{ .vars.z }}!', z: '{{ .env.B }}'}\nenv: {B: '{{ .env.HOME }}'}\n";
     let home = joinder::sys::env::var("HOME").expect("a home");
-    assert_eq!(said(head, "'{{ .vars.a }}'"), [format!("{home}!")]);
+    assert_eq!(expanded_args(head, "'{{ .vars.a }}'"), [format!("{home}!")]);
 }
 
 #[test]
 fn names_that_nobody_asks_for_need_not_be_there() {
     assert_eq!(
-        said(
+        expanded_args(
             "vars: {a: ''}\n",
             "'{{ if .vars.a }}{{ .vars.none }}{{ end }}x', '{{ index .vars \"none\" }}y'"
         ),
@@ -84,8 +85,8 @@ fn names_that_nobody_asks_for_need_not_be_there() {
 #[test]
 fn what_is_no_template_stays_as_it_is() {
     let text = "version: 1\nsummary: '{{ .s }}'\ntasks:\n- name: '{{ .n }}'\n  description: '{{ .d }} {{'\n  cmd: echo\n  args: ['${x} }}}} {% # %}', \"'{print $2}'\"]\n";
-    let rig = Rig::with(text);
-    rig.test(&[]).ends(0);
+    let rig = Rig::with_workflow(text);
+    rig.test(&[]).assert_exit_code(0);
     let log = rig.read("art/task-00-{{ .n }}-log.txt");
     assert!(log.contains("\ntask-00-{{ .n }}\n{{ .d }} {{\n"), "{log}");
     assert_eq!(output(&log), ["${x} }}}} {% # %} '{print $2}'"]);
@@ -94,12 +95,14 @@ fn what_is_no_template_stays_as_it_is() {
 #[test]
 fn the_folder_of_artifacts_is_known_in_commands_and_in_vars_only_from_outside() {
     let text = "version: 1\nvars: {a: '{{ .env.ARTIFACTS }}'}\ntasks: [{cmd: echo, args: ['{{ .vars.a }}', '{{ .env.ARTIFACTS }}']}]\n";
-    let rig = Rig::with(text);
-    let refused = rig.test(&[]).ends(1);
+    let rig = Rig::with_workflow(text);
+    let refused = rig.test(&[]).assert_exit_code(1);
     assert!(
-        refused.err.contains("no environment variable `ARTIFACTS`"),
+        refused
+            .stderr
+            .contains("no environment variable `ARTIFACTS`"),
         "{}",
-        refused.err
+        refused.stderr
     );
     let outside = rig
         .command(&["test", "workflow", "w.yaml", "art"])
@@ -116,7 +119,10 @@ fn the_folder_of_artifacts_is_known_in_commands_and_in_vars_only_from_outside() 
 #[test]
 fn labels_are_looked_up_in_a_folder_or_at_a_mirror_and_once() {
     let args = "'{{ resolve `ci/latest-1.36` }}', '{{ \"release/stable\" | resolve }}', '{{ resolve \"v1.2.3\" }}'";
-    assert_eq!(said("", args), ["v1.36.9-rc.0+abc", "v1.37.2", "v1.2.3"]);
+    assert_eq!(
+        expanded_args("", args),
+        ["v1.36.9-rc.0+abc", "v1.37.2", "v1.2.3"]
+    );
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let base = format!("http://{}/k8s", listener.local_addr().expect("an address"));
     // one question: the second would find nobody
@@ -133,8 +139,8 @@ fn labels_are_looked_up_in_a_folder_or_at_a_mirror_and_once() {
             .unwrap_or_default()
             .to_owned()
     });
-    let rig = Rig::with(&format!(
-        "version: 1\nvars: {{a: '{{{{ resolve `ci/x` }}}}', b: '{{{{ resolve `ci/x` }}}}'}}\n{SAY}'{{{{ .vars.a }}}}{{{{ .vars.b }}}}']\n"
+    let rig = Rig::with_workflow(&format!(
+        "version: 1\nvars: {{a: '{{{{ resolve `ci/x` }}}}', b: '{{{{ resolve `ci/x` }}}}'}}\n{PRINT_ARGS_TASK}'{{{{ .vars.a }}}}{{{{ .vars.b }}}}']\n"
     ));
     let status = rig
         .command(&["test", "workflow", "w.yaml", "art"])
@@ -147,13 +153,15 @@ fn labels_are_looked_up_in_a_folder_or_at_a_mirror_and_once() {
 }
 
 #[test]
-fn a_label_that_cannot_be_looked_up_says_what_to_do() {
-    let rig = Rig::with("version: 1\nvars: {a: '{{ resolve `ci/none` }}'}\ntasks: [{cmd: echo}]\n");
-    let refused = rig.test(&[]).ends(1);
+fn a_label_that_cannot_be_looked_up_fails_with_a_remedy() {
+    let rig = Rig::with_workflow(
+        "version: 1\nvars: {a: '{{ resolve `ci/none` }}'}\ntasks: [{cmd: echo}]\n",
+    );
+    let refused = rig.test(&[]).assert_exit_code(1);
     assert!(
-        refused.err.contains("labels/ci/none.txt") && refused.err.contains("w.yaml:2:11"),
+        refused.stderr.contains("labels/ci/none.txt") && refused.stderr.contains("w.yaml:2:11"),
         "{}",
-        refused.err
+        refused.stderr
     );
     let status = rig
         .command(&["lint", "w.yaml"])
@@ -177,7 +185,7 @@ fn who_imports_wins_and_a_parent_without_vars_takes_those_of_the_import() {
         "w.yaml",
         "version: 1\ntasks:\n- import: parts/tasks.yaml\n- import: ./parts/tasks.yaml\n",
     );
-    rig.test(&[]).ends(0);
+    rig.test(&[]).assert_exit_code(0);
     assert_eq!(
         output(&rig.read("art/task-01-one-log.txt")),
         ["import import import"]
@@ -186,7 +194,7 @@ fn who_imports_wins_and_a_parent_without_vars_takes_those_of_the_import() {
         "w.yaml",
         "version: 1\nvars: {a: parent}\nenv: {C: parent}\ntasks:\n- {name: own, cmd: echo}\n- {name: x, import: parts/tasks.yaml}\n",
     );
-    rig.test(&[]).ends(0);
+    rig.test(&[]).assert_exit_code(0);
     assert_eq!(
         output(&rig.read("art/task-01-one-log.txt")),
         ["parent import parent"]
@@ -195,12 +203,12 @@ fn who_imports_wins_and_a_parent_without_vars_takes_those_of_the_import() {
 
 #[test]
 fn maps_that_are_null_take_those_of_an_import() {
-    let rig = Rig::with("version: 1\nvars:\nenv: ~\ntasks:\n- import: parts/tasks.yaml\n");
+    let rig = Rig::with_workflow("version: 1\nvars:\nenv: ~\ntasks:\n- import: parts/tasks.yaml\n");
     rig.write(
         "parts/tasks.yaml",
         "version: 1\nvars: {a: import}\nenv: {C: import}\ntasks:\n- {cmd: echo, args: ['{{ .vars.a }} {{ .env.C }}'], dir: ~, timeout: ~}\n",
     );
-    rig.test(&[]).ends(0);
+    rig.test(&[]).assert_exit_code(0);
     assert_eq!(output(&rig.read("art/task-00-log.txt")), ["import import"]);
 }
 
@@ -218,14 +226,14 @@ fn a_hundred_tasks_keep_their_names_also_when_they_are_imported() {
         "w.yaml",
         "version: 1\ntasks:\n- import: many.yaml\n- {name: last, cmd: 'true'}\n- {cmd: 'true'}\n",
     );
-    let ran = rig.test(&[]).ends(0);
+    let ran = rig.test(&[]).assert_exit_code(0);
     assert!(
-        ran.out
+        ran.stdout
             .contains("SUCCESS! -- 102 tasks Passed | 0 Failed | 0 Skipped\n"),
         "{}",
-        ran.out
+        ran.stdout
     );
-    let names: Vec<String> = rig.junit().into_iter().map(|(name, _)| name).collect();
+    let names: Vec<String> = rig.junit().into_iter().map(|case| case.name).collect();
     assert_eq!(
         (
             names[0].as_str(),
@@ -249,7 +257,7 @@ vars: {v: '{{ .env.OWN }}', only: '{{ .env.INNER }}'}
 env: {OWN: '{{ .env.OWN }}:more', INNER: inner}
 tasks: [{cmd: sh, args: [-c, 'echo {{ .vars.v }} {{ .vars.only }} {{ .env.OWN }} $OWN']}]
 ";
-    let rig = Rig::with(text);
+    let rig = Rig::with_workflow(text);
     let status = rig
         .command(&["test", "workflow", "w.yaml", "art"])
         .env("OWN", "outer")
@@ -260,13 +268,17 @@ tasks: [{cmd: sh, args: [-c, 'echo {{ .vars.v }} {{ .vars.only }} {{ .env.OWN }}
         output(&rig.read("art/task-00-log.txt")),
         ["outer inner outer:more outer:more"]
     );
-    let alone = rig.test(&[]).ends(1);
-    assert!(alone.err.contains("in a circle: .env.OWN"), "{}", alone.err);
+    let alone = rig.test(&[]).assert_exit_code(1);
+    assert!(
+        alone.stderr.contains("in a circle: .env.OWN"),
+        "{}",
+        alone.stderr
+    );
 }
 
 #[test]
 fn a_variable_with_an_equals_sign_in_it_is_whole() {
-    let rig = Rig::with(
+    let rig = Rig::with_workflow(
         "version: 1\nenv: {OWN: a=b=c}\ntasks:\n- {cmd: printenv, args: [KV, OWN]}\n- {cmd: echo, args: ['{{ .env.KV }}']}\n",
     );
     let status = rig
@@ -283,14 +295,14 @@ fn a_variable_with_an_equals_sign_in_it_is_whole() {
 fn both_shapes_of_fixtures_lint_and_dry_run() {
     let rig = Rig::with_fixtures();
     for (file, tasks) in [("regular-1.36.yaml", 11), ("skew-1.36-on-latest.yaml", 6)] {
-        let lint = rig.joinder(&["lint", file]).ends(0);
-        assert_eq!(lint.out, format!("{file}: 1 case, {tasks} tasks\n"));
+        let lint = rig.joinder(&["lint", file]).assert_exit_code(0);
+        assert_eq!(lint.stdout, format!("{file}: 1 case, {tasks} tasks\n"));
         let dry = rig
             .joinder(&["test", "workflow", "--dry-run", file, ""])
-            .ends(0);
+            .assert_exit_code(0);
         insta::assert_snapshot!(
             format!("dry_run_{}", file.trim_end_matches(".yaml")),
-            dry.out
+            dry.stdout
         );
     }
     assert!(

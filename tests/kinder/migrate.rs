@@ -4,11 +4,11 @@ use super::support::Rig;
 
 /// Migrates a file, lints the result, and returns it.
 fn migrated(rig: &Rig, file: &str) -> String {
-    let ran = rig.joinder(&["migrate", file]).ends(0);
-    rig.write("new.yaml", &ran.out);
+    let ran = rig.joinder(&["migrate", file]).assert_exit_code(0);
+    rig.write("new.yaml", &ran.stdout);
     let lint = rig.joinder(&["lint", "new.yaml"]);
-    assert_eq!(lint.code, Some(0), "{}\n{}", lint.err, ran.out);
-    ran.out
+    assert_eq!(lint.code, Some(0), "{}\n{}", lint.stderr, ran.stdout);
+    ran.stdout
 }
 
 #[test]
@@ -18,22 +18,22 @@ fn the_regular_workflow_becomes_steps_with_its_comments() {
 }
 
 #[test]
-fn what_no_step_can_do_keeps_all_commands_and_says_why() {
+fn what_no_step_can_do_keeps_all_commands_and_gives_the_reason() {
     let rig = Rig::with_fixtures();
     let ran = rig
         .joinder(&["migrate", "skew-1.36-on-latest.yaml"])
-        .ends(0);
+        .assert_exit_code(0);
     assert!(
-        ran.err.contains("has --ignore-preflight-errors"),
+        ran.stderr.contains("has --ignore-preflight-errors"),
         "{}",
-        ran.err
+        ran.stderr
     );
     insta::assert_snapshot!("migrated_skew", migrated(&rig, "skew-1.36-on-latest.yaml"));
 }
 
 #[test]
 fn values_that_version_2_reads_differently_keep_their_meaning() {
-    let rig = Rig::with(include_str!("../data/kinder/odd.yaml"));
+    let rig = Rig::with_workflow(include_str!("../data/kinder/odd.yaml"));
     let text = migrated(&rig, "w.yaml");
     insta::assert_snapshot!("migrated_odd", text);
     rig.joinder(&["test", "workflow", "w.yaml", "old"]);
@@ -43,47 +43,55 @@ fn values_that_version_2_reads_differently_keep_their_meaning() {
 
 #[test]
 fn a_file_of_version_2_is_left_as_it_is() {
-    let rig = Rig::with("version: 2\ntasks: [{name: init, init: {}}]\n");
+    let rig = Rig::with_workflow("version: 2\ntasks: [{name: init, init: {}}]\n");
     let ran = rig
         .joinder(&["migrate", "w.yaml", "-o", "new.yaml"])
-        .ends(0);
-    assert_eq!(ran.out, "");
+        .assert_exit_code(0);
+    assert_eq!(ran.stdout, "");
     assert!(
-        ran.err.contains("w.yaml is of version 2 already"),
+        ran.stderr.contains("w.yaml is of version 2 already"),
         "{}",
-        ran.err
+        ran.stderr
     );
     assert!(!rig.names(".").contains(&"new.yaml".to_owned()));
 }
 
 #[test]
 fn mistakes_are_reported_and_no_file_is_overwritten() {
-    let rig = Rig::with("version: 1\ntasks: [{cmd: echo, nmae: x}]\n");
-    let ran = rig.joinder(&["migrate", "w.yaml"]).ends(3);
-    assert!(ran.err.contains("did you mean `name`?"), "{}", ran.err);
+    let rig = Rig::with_workflow("version: 1\ntasks: [{cmd: echo, nmae: x}]\n");
+    let ran = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(3);
+    assert!(
+        ran.stderr.contains("did you mean `name`?"),
+        "{}",
+        ran.stderr
+    );
     rig.write(
         "w.yaml",
         "version: 1\nvars: &v {a: x}\nenv: {<<: *v}\ntasks: [{cmd: echo}]\n",
     );
-    let ran = rig.joinder(&["migrate", "w.yaml"]).ends(3);
+    let ran = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(3);
     assert!(
-        ran.err.contains("version 2 has no merge keys") && ran.err.contains("w.yaml:3:7"),
+        ran.stderr.contains("version 2 has no merge keys") && ran.stderr.contains("w.yaml:3:7"),
         "{}",
-        ran.err
+        ran.stderr
     );
     rig.write("w.yaml", "version: 1\ntasks: [{cmd: echo}]\n");
-    let ran = rig.joinder(&["migrate", "w.yaml", "-o", "w.yaml"]).ends(4);
-    assert!(ran.err.contains("cannot write w.yaml"), "{}", ran.err);
+    let ran = rig
+        .joinder(&["migrate", "w.yaml", "-o", "w.yaml"])
+        .assert_exit_code(4);
+    assert!(ran.stderr.contains("cannot write w.yaml"), "{}", ran.stderr);
     assert_eq!(rig.read("w.yaml"), "version: 1\ntasks: [{cmd: echo}]\n");
-    let ran = rig.joinder(&["migrate", "w.yaml", "-o", "-"]).ends(0);
+    let ran = rig
+        .joinder(&["migrate", "w.yaml", "-o", "-"])
+        .assert_exit_code(0);
     assert!(
-        ran.out.contains("version: 2") && !rig.names(".").contains(&"-".to_owned()),
+        ran.stdout.contains("version: 2") && !rig.names(".").contains(&"-".to_owned()),
         "{}",
-        ran.out
+        ran.stdout
     );
     rig.joinder(&["migrate", "w.yaml", "--output", "new.yaml"])
-        .ends(0);
-    rig.joinder(&["lint", "new.yaml"]).ends(0);
+        .assert_exit_code(0);
+    rig.joinder(&["lint", "new.yaml"]).assert_exit_code(0);
 }
 
 #[test]
@@ -126,7 +134,7 @@ fn aliases_and_flow_style_are_rewritten_with_the_same_meaning() {
             &[r#"b: "keep\n\n\n""#],
         ),
     ] {
-        let rig = Rig::with(text);
+        let rig = Rig::with_workflow(text);
         let new = migrated(&rig, "w.yaml");
         for want in wants {
             assert!(new.contains(want), "{text}\n{new}");
@@ -136,27 +144,27 @@ fn aliases_and_flow_style_are_rewritten_with_the_same_meaning() {
 
 #[test]
 fn lost_comments_are_noted() {
-    let rig = Rig::with(
+    let rig = Rig::with_workflow(
         "# top\nversion: 1\nvars: {a: &x b}\ntasks:\n- name: a   # gone\n  cmd: echo\n  args: [*x]\n",
     );
-    let ran = rig.joinder(&["migrate", "w.yaml"]).ends(0);
+    let ran = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(0);
     assert!(
-        ran.err.contains(
+        ran.stderr.contains(
             "note: its lines could not stay, so all but the comments at its top are lost: "
         ),
         "{}",
-        ran.err
+        ran.stderr
     );
     assert!(
-        ran.out.starts_with("# top\nversion: 2\n") && !ran.out.contains("gone"),
+        ran.stdout.starts_with("# top\nversion: 2\n") && !ran.stdout.contains("gone"),
         "{}",
-        ran.out
+        ran.stdout
     );
 }
 
 #[test]
 fn comments_stay_wherever_they_stand() {
-    let rig = Rig::with(
+    let rig = Rig::with_workflow(
         "# 1
 version: 1 # 2
 vars: # 3
@@ -217,9 +225,9 @@ tasks:
 
 #[test]
 fn the_folder_of_artifacts_is_the_same_wherever_a_process_asks_for_it() {
-    let rig = Rig::with(PLACES);
-    rig.program("tool", "echo tool");
-    rig.test(&[]).ends(0);
+    let rig = Rig::with_workflow(PLACES);
+    rig.add_program("tool", "echo tool");
+    rig.test(&[]).assert_exit_code(0);
     let logs = rig
         .names("art")
         .into_iter()
@@ -274,17 +282,17 @@ fn a_step_that_cannot_do_what_a_command_does_leaves_all_commands() {
             "no environment variable `ARTIFACTS`",
         ),
     ] {
-        let rig = Rig::with(&format!("# mine\nversion: 1\ntasks:\n{made}- {task}\n"));
-        let ran = rig.joinder(&["migrate", "w.yaml"]).ends(0);
+        let rig = Rig::with_workflow(&format!("# mine\nversion: 1\ntasks:\n{made}- {task}\n"));
+        let ran = rig.joinder(&["migrate", "w.yaml"]).assert_exit_code(0);
         assert!(
-            ran.err.contains("kinder's commands stay commands") && ran.err.contains(why),
+            ran.stderr.contains("kinder's commands stay commands") && ran.stderr.contains(why),
             "{}",
-            ran.err
+            ran.stderr
         );
         assert!(
-            ran.out.contains("args: [create, cluster") && ran.out.contains("# mine"),
+            ran.stdout.contains("args: [create, cluster") && ran.stdout.contains("# mine"),
             "{}",
-            ran.out
+            ran.stdout
         );
     }
 }

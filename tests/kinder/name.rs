@@ -2,16 +2,16 @@
 
 use std::os::unix::fs::symlink;
 
-use super::support::{Ran, Rig};
+use super::support::{ProcessOutput, Rig};
 
 impl Rig {
     /// joinder, called by another name.
-    pub(super) fn kinder(&self, args: &[&str]) -> Ran {
+    pub(super) fn kinder(&self, args: &[&str]) -> ProcessOutput {
         self.kinder_in(".", args)
     }
 
     /// The same in a folder of its own.
-    pub(super) fn kinder_in(&self, dir: &str, args: &[&str]) -> Ran {
+    pub(super) fn kinder_in(&self, dir: &str, args: &[&str]) -> ProcessOutput {
         let link = self.path("kinder");
         if !link.exists() {
             symlink(env!("CARGO_BIN_EXE_joinder"), &link).expect("linked");
@@ -25,34 +25,42 @@ impl Rig {
         command
             .env_remove("ARTIFACTS")
             .env("JOINDER_RELEASES", self.path("labels"));
-        Ran::of(command.output().expect("it starts"))
+        ProcessOutput::new(command.output().expect("it starts"))
     }
 }
 
 #[test]
 fn versions_are_kinders() {
     let rig = Rig::new();
-    assert_eq!(rig.kinder(&["version"]).ends(0).out, "v1.0.0\n");
     assert_eq!(
-        rig.kinder(&["--version"]).ends(0).out,
+        rig.kinder(&["version"]).assert_exit_code(0).stdout,
+        "v1.0.0\n"
+    );
+    assert_eq!(
+        rig.kinder(&["--version"]).assert_exit_code(0).stdout,
         "kinder version 1.0.0\n"
     );
-    assert!(rig.joinder(&["version", "-o", "name"]).ends(0).out != "v1.0.0\n");
+    assert!(
+        rig.joinder(&["version", "-o", "name"])
+            .assert_exit_code(0)
+            .stdout
+            != "v1.0.0\n"
+    );
 }
 
 #[test]
-fn what_is_to_be_typed_is_said_by_the_name_that_was_called() {
-    let rig = Rig::with("version: 1\ntasks: [{name: a, cmd: 'false'}]\n");
+fn suggested_commands_use_the_name_that_was_called() {
+    let rig = Rig::with_workflow("version: 1\ntasks: [{name: a, cmd: 'false'}]\n");
     assert!(
         rig.kinder(&["test", "workflow", "w.yaml", "art"])
-            .ends(1)
-            .err
+            .assert_exit_code(1)
+            .stderr
             .contains("\nagain        kinder test workflow w.yaml ")
     );
     assert!(
         rig.joinder(&["test", "workflow", "w.yaml", "art"])
-            .ends(1)
-            .err
+            .assert_exit_code(1)
+            .stderr
             .contains("\nagain        joinder test workflow w.yaml ")
     );
     for words in [
@@ -61,7 +69,7 @@ fn what_is_to_be_typed_is_said_by_the_name_that_was_called() {
         &["test", "workflow", "--help"],
         &["do", "kubeadm-join", "--help"],
     ] {
-        let help = rig.kinder(words).ends(0).out;
+        let help = rig.kinder(words).assert_exit_code(0).stdout;
         assert!(
             !help.contains("joinder create")
                 && !help.contains("  joinder ")
@@ -75,15 +83,15 @@ fn what_is_to_be_typed_is_said_by_the_name_that_was_called() {
     }
     assert!(
         rig.joinder(&["create", "cluster", "--help"])
-            .ends(0)
-            .out
+            .assert_exit_code(0)
+            .stdout
             .contains("default: joinder")
     );
 }
 
 #[test]
 fn every_failure_is_1() {
-    let rig = Rig::with("version: 1\ntasks: [{cmd: 'false'}]\n");
+    let rig = Rig::with_workflow("version: 1\ntasks: [{cmd: 'false'}]\n");
     for args in [
         &["bogus"][..],
         &["test", "bogus"],
@@ -91,30 +99,31 @@ fn every_failure_is_1() {
         &["test", "workflow", "w.yaml", "art"],
         &["get", "clusters"],
     ] {
-        rig.kinder(args).ends(1);
+        rig.kinder(args).assert_exit_code(1);
     }
-    rig.kinder(&["test", "workflow", "none.yaml"]).ends(1);
-    rig.kinder(&["--help"]).ends(0);
-    rig.joinder(&["bogus"]).ends(2);
+    rig.kinder(&["test", "workflow", "none.yaml"])
+        .assert_exit_code(1);
+    rig.kinder(&["--help"]).assert_exit_code(0);
+    rig.joinder(&["bogus"]).assert_exit_code(2);
 }
 
 #[test]
-fn levels_are_taken_anywhere_and_one_that_is_none_is_only_told() {
-    let rig = Rig::with("version: 1\ntasks: [{cmd: 'true'}]\n");
+fn levels_are_taken_anywhere_and_an_unknown_one_is_only_reported() {
+    let rig = Rig::with_workflow("version: 1\ntasks: [{cmd: 'true'}]\n");
     for args in [
         ["--loglevel=debug", "test", "workflow", "w.yaml"],
         ["test", "workflow", "w.yaml", "--loglevel=debug"],
     ] {
-        let ran = rig.kinder(&args).ends(0);
-        assert!(!ran.err.contains("log level"), "{}", ran.err);
+        let ran = rig.kinder(&args).assert_exit_code(0);
+        assert!(!ran.stderr.contains("log level"), "{}", ran.stderr);
     }
     let ran = rig
         .kinder(&["test", "workflow", "--loglevel", "loud", "w.yaml"])
-        .ends(0);
+        .assert_exit_code(0);
     assert!(
-        ran.err.contains("invalid log level \"loud\""),
+        ran.stderr.contains("invalid log level \"loud\""),
         "{}",
-        ran.err
+        ran.stderr
     );
 }
 
@@ -122,13 +131,15 @@ fn levels_are_taken_anywhere_and_one_that_is_none_is_only_told() {
 fn clusters_are_called_kind_and_commands_need_no_dashes() {
     let rig = Rig::new();
     assert_eq!(
-        rig.kinder(&["get", "kubeconfig-path"]).ends(0).out,
+        rig.kinder(&["get", "kubeconfig-path"])
+            .assert_exit_code(0)
+            .stdout,
         "/home/x/.kube/kind-config-kind\n"
     );
     assert_eq!(
         rig.kinder(&["get", "kubeconfig-path", "--name", "b"])
-            .ends(0)
-            .out,
+            .assert_exit_code(0)
+            .stdout,
         "/home/x/.kube/kind-config-b\n"
     );
     // no engine, but nothing is wrong with the words
@@ -137,23 +148,23 @@ fn clusters_are_called_kind_and_commands_need_no_dashes() {
         &["exec", "@cp1", "--", "ls", "-l"],
         &["cp", "a", "@cp*:/b", "--name", "x"],
     ] {
-        let ran = rig.kinder(args).ends(1);
+        let ran = rig.kinder(args).assert_exit_code(1);
         assert!(
-            ran.err.contains("the container engine"),
+            ran.stderr.contains("the container engine"),
             "{args:?}: {}",
-            ran.err
+            ran.stderr
         );
     }
     assert!(
         rig.kinder(&["exec", "@cp1", "ls", "-l"])
-            .ends(1)
-            .err
+            .assert_exit_code(1)
+            .stderr
             .contains("unexpected argument '-l'")
     );
     assert!(
         rig.kinder(&["cp", "a", "b"])
-            .ends(1)
-            .err
+            .assert_exit_code(1)
+            .stderr
             .contains("names a node")
     );
 }
@@ -173,20 +184,20 @@ fn a_base_image_is_refused_with_what_is_there_in_its_place() {
             "--loglevel=debug",
         ],
     ] {
-        let ran = rig.kinder(args).ends(1);
+        let ran = rig.kinder(args).assert_exit_code(1);
         assert!(
-            ran.err
+            ran.stderr
                 .starts_with("error: base images are not supported; `kinder build node-image`"),
             "{}",
-            ran.err
+            ran.stderr
         );
-        rig.joinder(args).ends(2);
+        rig.joinder(args).assert_exit_code(2);
     }
 }
 
 #[test]
 fn flags_are_written_as_gos_are() {
-    let rig = Rig::with("version: 1\ntasks: [{cmd: echo, args: [said]}]\n");
+    let rig = Rig::with_workflow("version: 1\ntasks: [{cmd: echo, args: [said]}]\n");
     let run =
         |flags: &[&str]| rig.kinder(&[&["test", "workflow", "w.yaml", "art"], flags].concat());
     for (flags, verbose) in [
@@ -200,46 +211,54 @@ fn flags_are_written_as_gos_are() {
             true,
         ),
     ] {
-        let ran = run(flags).ends(0);
+        let ran = run(flags).assert_exit_code(0);
         assert_eq!(
-            ran.err.contains("| said"),
+            ran.stderr.contains("| said"),
             verbose,
             "{flags:?}: {}",
-            ran.err
+            ran.stderr
         );
     }
-    assert!(run(&["--dry-run=T"]).ends(0).out.contains("echo said"));
+    assert!(
+        run(&["--dry-run=T"])
+            .assert_exit_code(0)
+            .stdout
+            .contains("echo said")
+    );
     assert!(
         run(&["--verbose=yes"])
-            .ends(1)
-            .err
+            .assert_exit_code(1)
+            .stderr
             .contains("write true or false")
     );
     assert!(
         run(&["--verbose", "no"])
-            .ends(1)
-            .err
+            .assert_exit_code(1)
+            .stderr
             .contains("unexpected argument 'no'")
     );
     // texts: the last one counts; lists: all do
     assert_eq!(
         rig.kinder(&["get", "kubeconfig-path", "--name=a", "--name", "b"])
-            .ends(0)
-            .out,
+            .assert_exit_code(0)
+            .stdout,
         "/home/x/.kube/kind-config-b\n"
     );
     assert!(
         rig.joinder(&["get", "kubeconfig-path", "--name=a", "--name", "b"])
-            .ends(2)
-            .err
+            .assert_exit_code(2)
+            .stderr
             .contains("cannot be used multiple times")
     );
     assert!(
-        !rig.kinder(&["--help"]).ends(0).out.contains("BOOL")
+        !rig.kinder(&["--help"])
+            .assert_exit_code(0)
+            .stdout
+            .contains("BOOL")
             && !rig
                 .kinder(&["create", "cluster", "--help"])
-                .ends(0)
-                .out
+                .assert_exit_code(0)
+                .stdout
                 .contains("BOOL")
     );
 }

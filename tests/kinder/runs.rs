@@ -1,28 +1,33 @@
 //! How kinder's workflows run: what is skipped, what counts, what is left as files.
 
-use super::support::{Rig, runs};
+use super::support::{Rig, TestCase, is_running};
 
-fn names(all: &[(String, String)]) -> Vec<(&str, &str)> {
-    all.iter()
-        .map(|(name, inside)| (name.as_str(), inside.as_str()))
+fn names_and_bodies(cases: &[TestCase]) -> Vec<(&str, &str)> {
+    cases
+        .iter()
+        .map(|case| (case.name.as_str(), case.body.as_str()))
         .collect()
 }
 
 #[test]
-fn the_regular_workflow_calls_just_what_it_says() {
+fn the_regular_workflow_calls_just_its_commands() {
     let rig = Rig::with_fixtures();
     let ran = rig
         .joinder(&["test", "workflow", "regular-1.36.yaml", "art", "--verbose"])
-        .ends(0);
+        .assert_exit_code(0);
     let art = rig.path("art").display().to_string();
     insta::assert_snapshot!("regular_calls", rig.read("calls").replace(&art, "ART"));
     assert!(
-        ran.out
+        ran.stdout
             .contains("SUCCESS! -- 11 tasks Passed | 0 Failed | 0 Skipped\n"),
         "{}",
-        ran.out
+        ran.stdout
     );
-    assert!(ran.err.contains("| kinder do kubeadm-init"), "{}", ran.err);
+    assert!(
+        ran.stderr.contains("| kinder do kubeadm-init"),
+        "{}",
+        ran.stderr
+    );
     insta::assert_snapshot!("regular_log", rig.read("art/task-03-init-log.txt"));
     let logs: Vec<String> = rig
         .names("art")
@@ -39,7 +44,7 @@ fn the_regular_workflow_calls_just_what_it_says() {
 fn the_scripts_of_the_skew_workflow_run_as_they_stand() {
     let rig = Rig::with_fixtures();
     rig.joinder(&["test", "workflow", "skew-1.36-on-latest.yaml", "art"])
-        .ends(0);
+        .assert_exit_code(0);
     let log = rig.read("art/task-03-check-versions-log.txt");
     assert!(
         log.ends_with("v1.36.9-rc.0+abc\nv1.36.9-rc.0+abc\n{\"a\":{\"b\":{\"c\":{\"d\":1}}}}\n"),
@@ -66,17 +71,21 @@ tasks:
 #[test]
 fn after_a_failure_only_forced_tasks_run_and_junit_has_kinders_shape() {
     for flags in [&[][..], &["--exit-on-task-error"]] {
-        let rig = Rig::with(MIXED);
-        let ran = rig.test(flags).ends(1);
-        assert!(ran.out.contains("Ran 5 of 6 tasks in "), "{}", ran.out);
+        let rig = Rig::with_workflow(MIXED);
+        let ran = rig.test(flags).assert_exit_code(1);
         assert!(
-            ran.out
+            ran.stdout.contains("Ran 5 of 6 tasks in "),
+            "{}",
+            ran.stdout
+        );
+        assert!(
+            ran.stdout
                 .contains("FAIL! -- 3 tasks Passed | 2 Failed | 1 Skipped\n"),
             "{}",
-            ran.out
+            ran.stdout
         );
         assert_eq!(
-            names(&rig.junit()),
+            names_and_bodies(&rig.junit()),
             [
                 ("task-00-fine", ""),
                 ("task-01-forgiven", ""),
@@ -104,14 +113,14 @@ fn after_a_failure_only_forced_tasks_run_and_junit_has_kinders_shape() {
 
 #[test]
 fn what_cannot_be_started_counts_also_when_errors_are_ignored() {
-    let rig = Rig::with(
+    let rig = Rig::with_workflow(
         "version: 1\ntasks:\n- {name: a, cmd: no-such-program-here, ignoreError: true}\n- {name: b, cmd: 'true'}\n",
     );
-    rig.test(&[]).ends(1);
+    rig.test(&[]).assert_exit_code(1);
     let junit = rig.junit();
-    assert!(junit[0].1.contains("there is no program"), "{junit:?}");
+    assert!(junit[0].body.contains("there is no program"), "{junit:?}");
     assert!(
-        junit[1].1.contains("a predecessor task failed"),
+        junit[1].body.contains("a predecessor task failed"),
         "{junit:?}"
     );
 }
@@ -119,32 +128,32 @@ fn what_cannot_be_started_counts_also_when_errors_are_ignored() {
 #[test]
 fn a_limit_ends_a_task_with_its_children_and_counts_also_when_errors_are_ignored() {
     let text = "version: 1\ntasks:\n- {name: a, cmd: sh, args: [-c, 'sleep 1000 & echo $!; sleep 1000'], timeout: 500ms, ignoreError: true}\n- {name: b, cmd: 'true'}\n- {name: c, cmd: 'true', force: true}\n";
-    let rig = Rig::with(text);
-    rig.test(&[]).ends(1);
+    let rig = Rig::with_workflow(text);
+    rig.test(&[]).assert_exit_code(1);
     let junit = rig.junit();
     assert_eq!(
-        junit[0].1,
+        junit[0].body,
         "<failure>timeout. The task did not complete in less than 500ms as expected</failure>"
     );
     assert_eq!(
-        (junit[1].1.as_str(), junit[2].1.as_str()),
+        (junit[1].body.as_str(), junit[2].body.as_str()),
         (
             "<skipped>skipping because a predecessor task timed-out</skipped>",
             ""
         )
     );
     let log = rig.read("art/task-00-a-log.txt");
-    assert!(!runs(log.lines().last().expect("a line")), "{log}");
+    assert!(!is_running(log.lines().last().expect("a line")), "{log}");
 }
 
 #[test]
 fn what_a_task_writes_is_in_its_log_as_it_came_and_in_its_order() {
     let script =
         "for i in $(seq 100); do echo out $i; echo err $i >&2; done; printf '\\033[1mbold\\n'";
-    let rig = Rig::with(&format!(
+    let rig = Rig::with_workflow(&format!(
         "version: 1\ntasks:\n- name: a\n  cmd: sh\n  args:\n  - -c\n  - |-\n    {script}\n"
     ));
-    rig.test(&[]).ends(0);
+    rig.test(&[]).assert_exit_code(0);
     let want = (1..=100)
         .map(|i| format!("out {i}\nerr {i}\n"))
         .collect::<Vec<_>>()
@@ -159,7 +168,7 @@ fn what_a_task_writes_is_in_its_log_as_it_came_and_in_its_order() {
 }
 
 #[test]
-fn what_is_skipped_says_kinders_reason_of_several() {
+fn a_task_skipped_for_several_reasons_has_the_one_kinder_gives() {
     // kinder asks for a failure first, whichever came first
     let text = "version: 1
 tasks:
@@ -168,45 +177,51 @@ tasks:
 - {name: c, cmd: 'false', force: true}
 - {name: d, cmd: 'true'}
 ";
-    let rig = Rig::with(text);
-    rig.test(&[]).ends(1);
+    let rig = Rig::with_workflow(text);
+    rig.test(&[]).assert_exit_code(1);
     let junit = rig.junit();
     assert_eq!(
-        junit[1].1,
+        junit[1].body,
         "<skipped>skipping because a predecessor task timed-out</skipped>"
     );
     assert_eq!(
-        junit[3].1,
+        junit[3].body,
         "<skipped>skipping because a predecessor task failed</skipped>"
     );
 }
 
 #[test]
 fn a_folder_is_no_workflow() {
-    let rig = Rig::with("version: 1\ntasks: [{name: a, cmd: 'true'}]\n");
-    let ran = rig.joinder(&["test", "workflow", ".", "art"]).ends(1);
+    let rig = Rig::with_workflow("version: 1\ntasks: [{name: a, cmd: 'true'}]\n");
+    let ran = rig
+        .joinder(&["test", "workflow", ".", "art"])
+        .assert_exit_code(1);
     assert!(
-        ran.err
+        ran.stderr
             .contains("`joinder run` runs all workflows in a folder"),
         "{}",
-        ran.err
+        ran.stderr
     );
     assert!(!rig.names(".").contains(&"art".to_owned()));
 }
 
 #[test]
 fn a_timeout_of_some_nanoseconds_is_warned_of() {
-    let rig = Rig::with("version: 1\ntasks: [{name: a, cmd: sleep, args: [1000], timeout: 300}]\n");
-    let dry = rig.test(&["--dry-run"]).ends(0);
+    let rig = Rig::with_workflow(
+        "version: 1\ntasks: [{name: a, cmd: sleep, args: [1000], timeout: 300}]\n",
+    );
+    let dry = rig.test(&["--dry-run"]).assert_exit_code(0);
     assert!(
-        dry.err
+        dry.stderr
             .contains("warning: task-00 has 300 ns: a timeout without a unit is nanoseconds"),
         "{}",
-        dry.err
+        dry.stderr
     );
-    rig.test(&[]).ends(1);
+    rig.test(&[]).assert_exit_code(1);
     assert!(
-        rig.junit()[0].1.contains("in less than 300ns as expected"),
+        rig.junit()[0]
+            .body
+            .contains("in less than 300ns as expected"),
         "{:?}",
         rig.junit()
     );
@@ -222,25 +237,25 @@ tasks:
 - {name: c, cmd: sh, args: [-c, 'kill $(cat pid)'], force: true}
 ";
     for flags in [&[][..], &["--verbose"]] {
-        let rig = Rig::with(text);
-        let ran = rig.test(flags).ends(0);
+        let rig = Rig::with_workflow(text);
+        let ran = rig.test(flags).assert_exit_code(0);
         assert!(
-            ran.err.contains("sh leaves processes running: "),
+            ran.stderr.contains("sh leaves processes running: "),
             "{}",
-            ran.err
+            ran.stderr
         );
-        assert!(!runs(&rig.read("pid")));
+        assert!(!is_running(&rig.read("pid")));
     }
 }
 
 #[test]
 fn a_slash_in_a_name_is_one_in_junit_and_none_in_the_logs_name() {
-    let rig = Rig::with(
+    let rig = Rig::with_workflow(
         "version: 1\ntasks:\n- {name: a/b c, cmd: echo, args: [x]}\n- {name: ../../up, cmd: 'true'}\n",
     );
-    rig.test(&[]).ends(0);
+    rig.test(&[]).assert_exit_code(0);
     assert_eq!(
-        names(&rig.junit()),
+        names_and_bodies(&rig.junit()),
         [("task-00-a/b c", ""), ("task-01-../../up", "")]
     );
     assert!(rig.read("art/task-00-a-b c-log.txt").ends_with("\nx\n"));
@@ -253,7 +268,7 @@ fn a_slash_in_a_name_is_one_in_junit_and_none_in_the_logs_name() {
 #[test]
 fn the_folder_of_artifacts_is_made_and_chosen_in_kinders_order() {
     let text = "version: 1\ntasks: [{name: a, cmd: printenv, args: [ARTIFACTS]}]\n";
-    let rig = Rig::with(text);
+    let rig = Rig::with_workflow(text);
     // an argument, whatever the environment says
     let status = rig
         .command(&["test", "workflow", "w.yaml", "x/y"])
@@ -280,7 +295,8 @@ fn the_folder_of_artifacts_is_made_and_chosen_in_kinders_order() {
         .expect("it starts");
     assert!(status.success() && rig.read("own/task-00-a-log.txt").ends_with("/own\n"));
     // nobody says
-    rig.joinder(&["test", "workflow", "w.yaml"]).ends(0);
+    rig.joinder(&["test", "workflow", "w.yaml"])
+        .assert_exit_code(0);
     let new: Vec<String> = rig
         .names(".")
         .into_iter()
@@ -291,41 +307,41 @@ fn the_folder_of_artifacts_is_made_and_chosen_in_kinders_order() {
 }
 
 #[test]
-fn a_folder_that_cannot_be_written_to_is_told_before_anything_runs() {
-    let rig = Rig::with("version: 1\ntasks: [{cmd: touch, args: [ran]}]\n");
+fn a_folder_that_cannot_be_written_to_is_reported_before_anything_runs() {
+    let rig = Rig::with_workflow("version: 1\ntasks: [{cmd: touch, args: [ran]}]\n");
     rig.write("art", "a file");
-    let ran = rig.test(&[]).ends(1);
-    assert!(ran.err.contains("art"), "{}", ran.err);
+    let ran = rig.test(&[]).assert_exit_code(1);
+    assert!(ran.stderr.contains("art"), "{}", ran.stderr);
     assert!(!rig.names(".").contains(&"ran".to_owned()));
     // below /proc nobody can make a folder, not even root
     let ran = rig
         .joinder(&["test", "workflow", "w.yaml", "/proc/art"])
-        .ends(1);
+        .assert_exit_code(1);
     assert!(
-        ran.err.contains("cannot write artifacts to /proc/art"),
+        ran.stderr.contains("cannot write artifacts to /proc/art"),
         "{}",
-        ran.err
+        ran.stderr
     );
     assert!(!rig.names(".").contains(&"ran".to_owned()));
 }
 
 #[test]
 fn a_log_that_cannot_be_written_is_no_success() {
-    let rig = Rig::with(
+    let rig = Rig::with_workflow(
         "version: 1\ntasks: [{name: a, cmd: echo, args: [x]}, {name: b, cmd: touch, args: [cleaned], force: true}]\n",
     );
     rig.write("art/task-00-a-log.txt/in-the-way", "");
-    let ran = rig.test(&[]).ends(1);
+    let ran = rig.test(&[]).assert_exit_code(1);
     assert!(
-        ran.err.contains("task-00-a-log.txt: Is a directory"),
+        ran.stderr.contains("task-00-a-log.txt: Is a directory"),
         "{}",
-        ran.err
+        ran.stderr
     );
     assert!(
-        ran.out
+        ran.stdout
             .contains("FAIL! -- 2 tasks Passed | 0 Failed | 0 Skipped\n"),
         "{}",
-        ran.out
+        ran.stdout
     );
     assert!(
         rig.names(".").contains(&"cleaned".to_owned()),
@@ -335,7 +351,7 @@ fn a_log_that_cannot_be_written_is_no_success() {
 
 #[test]
 fn flags_stand_where_they_like() {
-    let rig = Rig::with("version: 1\ntasks: [{cmd: echo, args: [x]}]\n");
+    let rig = Rig::with_workflow("version: 1\ntasks: [{cmd: echo, args: [x]}]\n");
     for args in [
         ["--verbose", "w.yaml", "art"],
         ["w.yaml", "--verbose", "art"],
@@ -343,18 +359,18 @@ fn flags_stand_where_they_like() {
     ] {
         let ran = rig
             .joinder(&[&["test", "workflow"][..], &args].concat())
-            .ends(0);
-        assert!(ran.err.contains("| x"), "{}", ran.err);
+            .assert_exit_code(0);
+        assert!(ran.stderr.contains("| x"), "{}", ran.stderr);
     }
 }
 
 #[test]
 fn a_program_is_looked_up_in_joinders_path_and_its_folder_is_below_joinders() {
-    let rig = Rig::with(
+    let rig = Rig::with_workflow(
         "version: 1\nenv: {PATH: /nowhere}\ntasks:\n- {name: a, cmd: sh, args: [-c, 'echo $PATH'], dir: sub}\n- {name: b, cmd: pwd, dir: sub}\n",
     );
     rig.write("sub/x", "");
-    rig.test(&[]).ends(0);
+    rig.test(&[]).assert_exit_code(0);
     assert!(rig.read("art/task-00-a-log.txt").ends_with("\n/nowhere\n"));
     assert!(rig.read("art/task-01-b-log.txt").ends_with("/sub\n"));
 }
@@ -369,11 +385,11 @@ fn joinder_run_takes_kinders_files_too_and_each_has_a_folder_of_its_own() {
         );
     }
     rig.joinder(&["run", "a.yaml", "--artifacts", "one"])
-        .ends(0);
+        .assert_exit_code(0);
     let ran = rig
         .joinder(&["run", "a.yaml", "b.yaml", "--artifacts", "two"])
-        .ends(100);
-    assert!(ran.out.is_empty(), "{}", ran.out);
+        .assert_exit_code(100);
+    assert!(ran.stdout.is_empty(), "{}", ran.stdout);
     for folder in ["01-a", "02-b"] {
         assert!(
             rig.read(&format!("two/{folder}/task-00-say-log.txt"))
@@ -391,11 +407,11 @@ fn memory_does_not_grow_with_what_is_reported() {
     // it waits now and then until the reporter has caught up
     let script = "for i in $(seq 10); do seq 5000; echo end $i; until grep -qx \"end $i\" art/task-00-a-log.txt; do sleep 0.05; done; done";
     let memory = "grep RssAnon /proc/$PPID/status";
-    let rig = Rig::with(&format!(
+    let rig = Rig::with_workflow(&format!(
         "version: 1\ntasks:\n- name: a\n  cmd: sh\n  args:\n  - -c\n  - |-\n    {script}\n    {memory}\n"
     ));
     rig.joinder(&["run", "w.yaml", "--artifacts", "art"])
-        .ends(0);
+        .assert_exit_code(0);
     let log = rig.read("art/task-00-a-log.txt");
     let kib: u64 = log
         .lines()
@@ -407,8 +423,8 @@ fn memory_does_not_grow_with_what_is_reported() {
 
 #[test]
 fn rounds_are_recorded_also_by_runs_at_the_same_time() {
-    let rig = Rig::with("version: 1\ntasks:\n- {cmd: 'true'}\n");
-    rig.joinder(&["run", "w.yaml"]).ends(0);
+    let rig = Rig::with_workflow("version: 1\ntasks:\n- {cmd: 'true'}\n");
+    rig.joinder(&["run", "w.yaml"]).assert_exit_code(0);
     assert!(
         !rig.path("_artifacts/rounds.jsonl").exists(),
         "a single run is not a series"
@@ -425,20 +441,20 @@ fn rounds_are_recorded_also_by_runs_at_the_same_time() {
     }
     let ran = rig
         .joinder(&["report", "--rounds", "_artifacts/rounds.jsonl"])
-        .ends(0);
+        .assert_exit_code(0);
     assert!(
-        ran.out.contains("| – | – | 100 | 0 | ≤ 3.0 % |") && ran.err.is_empty(),
+        ran.stdout.contains("| – | – | 100 | 0 | ≤ 3.0 % |") && ran.stderr.is_empty(),
         "{}{}",
-        ran.out,
-        ran.err
+        ran.stdout,
+        ran.stderr
     );
     rig.joinder(&["run", "w.yaml", "--ledger", "own.jsonl"])
-        .ends(0);
+        .assert_exit_code(0);
     assert_eq!(rig.read("own.jsonl").lines().count(), 1);
     assert!(
         rig.joinder(&["report", "--rounds", "w.yaml"])
-            .ends(4)
-            .err
+            .assert_exit_code(4)
+            .stderr
             .contains("contain no rounds")
     );
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::{Ran, Rig};
+use crate::support::{ProcessOutput, Rig};
 
 /// Why a line of a script cannot fail where it should, or fails where it should not.
 fn weak(line: &str) -> Option<&'static str> {
@@ -89,7 +89,7 @@ esac"#;
 const INFO: &str = "echo '1f, started, one-control-plane-1, https://172.17.0.2:2380, https://172.17.0.2:2379, VOTER'";
 
 #[test]
-fn a_pod_that_is_not_ready_for_a_moment_is_looked_at_again_and_one_that_stays_so_fails() {
+fn a_pod_that_is_not_ready_for_a_moment_is_checked_again_and_one_that_stays_so_fails() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("workflows/kinder");
     // the words at the end of a member's line: joinder's, and those of the real kinder
     for (tasks, version, [voter, learner]) in [
@@ -101,42 +101,42 @@ fn a_pod_that_is_not_ready_for_a_moment_is_looked_at_again_and_one_that_stays_so
         ),
     ] {
         let vars = format!("vars: {{clusterName: one, nodes: 1, voters: 1, {version}: v1.36.3}}");
-        let rig = Rig::with(&format!(
+        let rig = Rig::with_workflow(&format!(
             "version: 1\n{vars}\ntasks:\n- import: {tasks}.yaml\n"
         ));
         rig.write(
             &format!("{tasks}.yaml"),
             &fs::read_to_string(root.join(format!("{tasks}.yaml"))).expect("there"),
         );
-        rig.program("kinder", &INFO.replace("VOTER", voter));
-        let pod_is = |ready: &str| rig.program("docker", &format!("{ready}\n{LATE}"));
+        rig.add_program("kinder", &INFO.replace("VOTER", voter));
+        let pod_is = |ready: &str| rig.add_program("docker", &format!("{ready}\n{LATE}"));
 
         pod_is(
             "ready=$(cat looked 2>/dev/null || echo false); case \"$*\" in *=kube-apiserver*) echo true >looked ;; esac",
         );
-        rig.test(&[]).ends(0);
+        rig.test(&[]).assert_exit_code(0);
 
         pod_is("ready=false");
         // its wait is over as it begins
-        let ran = Ran::of(
+        let ran = ProcessOutput::new(
             rig.command(&["test", "workflow", "w.yaml", "art"])
                 .env("SECONDS", "3600")
                 .output()
                 .expect("joinder starts"),
         );
-        ran.ends(1);
+        ran.assert_exit_code(1);
         let log = rig.read("art/task-00-check-cluster-log.txt");
         assert!(log.contains("kube-apiserver is ready in v1.36.3 on 0 control planes, and not on 1\nand it was still so"), "{log}");
 
-        rig.program("kinder", &INFO.replace("VOTER", learner));
+        rig.add_program("kinder", &INFO.replace("VOTER", learner));
         pod_is("ready=true");
-        Ran::of(
+        ProcessOutput::new(
             rig.command(&["test", "workflow", "w.yaml", "art"])
                 .env("SECONDS", "3600")
                 .output()
                 .expect("joinder starts"),
         )
-        .ends(1);
+        .assert_exit_code(1);
         let log = rig.read("art/task-00-check-cluster-log.txt");
         assert!(log.contains("etcd has 0 voters, and not 1"), "{log}");
     }
@@ -158,15 +158,15 @@ fn a_minor_version_stands_for_its_patch_versions_and_a_whole_one_for_itself() {
             ("v1.36.4", "v1.36.4", 0),
         ] {
             let vars = format!("vars: {{clusterName: one, nodes: 1, voters: 1, {var}: {wanted}}}");
-            let rig = Rig::with(&format!(
+            let rig = Rig::with_workflow(&format!(
                 "version: 1\n{vars}\ntasks:\n- import: {tasks}.yaml\n"
             ));
             rig.write(
                 &format!("{tasks}.yaml"),
                 &fs::read_to_string(root.join(format!("{tasks}.yaml"))).expect("there"),
             );
-            rig.program("kinder", &INFO.replace("VOTER", "false"));
-            rig.program(
+            rig.add_program("kinder", &INFO.replace("VOTER", "false"));
+            rig.add_program(
                 "docker",
                 &format!("ready=true\n{}", LATE.replace("v1.36.3", running)),
             );
@@ -175,7 +175,7 @@ fn a_minor_version_stands_for_its_patch_versions_and_a_whole_one_for_itself() {
                 .command(&["test", "workflow", "w.yaml", "art"])
                 .env("SECONDS", "3600")
                 .output();
-            Ran::of(output.expect("joinder starts")).ends(exit_code);
+            ProcessOutput::new(output.expect("joinder starts")).assert_exit_code(exit_code);
         }
     }
 }

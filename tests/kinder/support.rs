@@ -11,10 +11,9 @@ use joinder::sys::env;
 use tempfile::TempDir;
 
 /// More than anything here takes.
-pub(crate) const LONG: Duration = Duration::from_mins(1);
+const WAIT_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Between two looks at a file.
-const GLANCE: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(crate) struct Rig {
     dir: TempDir,
@@ -36,7 +35,7 @@ impl Rig {
     }
 
     /// With one workflow, `w.yaml`.
-    pub(crate) fn with(text: &str) -> Self {
+    pub(crate) fn with_workflow(text: &str) -> Self {
         let rig = Self::new();
         rig.write("w.yaml", text);
         rig
@@ -55,7 +54,7 @@ impl Rig {
             .expect("copied");
         }
         for program in ["kinder", "docker"] {
-            rig.program(
+            rig.add_program(
                 program,
                 "echo \"$(basename \"$0\") $*\" | tee -a \"$CALLS\"",
             );
@@ -74,7 +73,7 @@ impl Rig {
     }
 
     /// A stand-in in `PATH`.
-    pub(crate) fn program(&self, name: &str, script: &str) {
+    pub(crate) fn add_program(&self, name: &str, script: &str) {
         let name = format!("bin/{name}");
         self.write(&name, &format!("#!/bin/sh\n{script}\n"));
         fs::set_permissions(self.path(&name), fs::Permissions::from_mode(0o755))
@@ -83,7 +82,7 @@ impl Rig {
 
     pub(crate) fn read(&self, name: &str) -> String {
         fs::read_to_string(self.path(name))
-            .unwrap_or_else(|e| panic!("{name}: {e}; there are {:?}", self.names(".")))
+            .unwrap_or_else(|error| panic!("{name}: {error}; there are {:?}", self.names(".")))
     }
 
     /// Names in a folder, sorted.
@@ -119,13 +118,13 @@ impl Rig {
         command
     }
 
-    pub(crate) fn joinder(&self, args: &[&str]) -> Ran {
-        Ran::of(self.command(args).output().expect("joinder starts"))
+    pub(crate) fn joinder(&self, args: &[&str]) -> ProcessOutput {
+        ProcessOutput::new(self.command(args).output().expect("joinder starts"))
     }
 
-    /// `test workflow w.yaml art` and more.
-    pub(crate) fn test(&self, more: &[&str]) -> Ran {
-        self.joinder(&[&["test", "workflow", "w.yaml", "art"], more].concat())
+    /// `test workflow w.yaml art` with further arguments.
+    pub(crate) fn test(&self, extra_args: &[&str]) -> ProcessOutput {
+        self.joinder(&[&["test", "workflow", "w.yaml", "art"], extra_args].concat())
     }
 
     /// Waits until a file holds a text.
@@ -133,60 +132,73 @@ impl Rig {
         let began = Stamp::now();
         while !fs::read_to_string(self.path(name)).is_ok_and(|found| found.contains(text)) {
             assert!(
-                Stamp::now().since(began) < LONG,
+                Stamp::now().since(began) < WAIT_TIMEOUT,
                 "{name} never held {text:?}"
             );
-            std::thread::park_timeout(GLANCE);
+            std::thread::park_timeout(POLL_INTERVAL);
         }
     }
 
-    /// The testcases of `art/junit_runner.xml`: name, and the element inside with its text.
-    pub(crate) fn junit(&self) -> Vec<(String, String)> {
-        let text = self.read("art/junit_runner.xml");
-        text.lines()
-            .fold(Vec::new(), |mut all: Vec<(String, String)>, line| {
-                if let Some((_, rest)) = line.split_once("<testcase ") {
-                    let name = rest
-                        .split("name=\"")
-                        .nth(2)
-                        .or(rest.split(" name=\"").nth(1))
-                        .and_then(|rest| rest.split('"').next());
-                    all.push((name.unwrap_or_default().to_owned(), String::new()));
-                } else if let (Some(last), false) =
-                    (all.last_mut(), line.trim_start().starts_with("</"))
-                {
-                    last.1 += line.trim();
-                }
-                all
-            })
+    /// The test cases of `art/junit_runner.xml`.
+    pub(crate) fn junit(&self) -> Vec<TestCase> {
+        let mut cases: Vec<TestCase> = Vec::new();
+        for line in self.read("art/junit_runner.xml").lines() {
+            if let Some((_, attributes)) = line.split_once("<testcase ") {
+                cases.push(TestCase {
+                    name: name_attribute(attributes).to_owned(),
+                    body: String::new(),
+                });
+            } else if let Some(case) = cases.last_mut()
+                && !line.trim_start().starts_with("</")
+            {
+                case.body += line.trim();
+            }
+        }
+        cases
     }
 }
 
-pub(crate) struct Ran {
+#[derive(Debug)]
+pub(crate) struct TestCase {
+    pub(crate) name: String,
+    /// The element inside, with its text.
+    pub(crate) body: String,
+}
+
+/// The value of `name`, which follows `classname`.
+fn name_attribute(attributes: &str) -> &str {
+    let (_, rest) = attributes.split_once(" name=\"").unwrap_or_default();
+    rest.split('"').next().unwrap_or_default()
+}
+
+pub(crate) struct ProcessOutput {
     pub(crate) code: Option<i32>,
-    pub(crate) out: String,
-    pub(crate) err: String,
+    pub(crate) stdout: String,
+    pub(crate) stderr: String,
 }
 
-impl Ran {
-    pub(crate) fn of(output: Output) -> Self {
-        let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
+impl ProcessOutput {
+    pub(crate) fn new(output: Output) -> Self {
+        let Output {
+            status,
+            stdout,
+            stderr,
+        } = output;
         Self {
-            code: output.status.code(),
-            out: text(output.stdout),
-            err: text(output.stderr),
+            code: status.code(),
+            stdout: String::from_utf8_lossy(&stdout).into_owned(),
+            stderr: String::from_utf8_lossy(&stderr).into_owned(),
         }
     }
 
-    /// Ended so.
-    pub(crate) fn ends(self, code: i32) -> Self {
-        assert_eq!(self.code, Some(code), "{}\n{}", self.out, self.err);
+    pub(crate) fn assert_exit_code(self, code: i32) -> Self {
+        assert_eq!(self.code, Some(code), "{}\n{}", self.stdout, self.stderr);
         self
     }
 }
 
-/// Does a process run? A zombie does not.
-pub(crate) fn runs(pid: &str) -> bool {
+/// A zombie does not count.
+pub(crate) fn is_running(pid: &str) -> bool {
     let stat = fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
     stat.rsplit_once(") ")
         .is_some_and(|(_, rest)| !rest.starts_with('Z'))

@@ -7,7 +7,9 @@ use std::process::{Command, Output, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::{binary, block_on, engine, joinder, left, run, succeeds, text, workflow};
+use crate::{
+    binary, block_on, combined_output, engine, joinder, leftovers, run, run_workflow, succeeds,
+};
 use joinder::agent::{Call, CallResult};
 use joinder::engine::Runtime;
 use nix::sys::signal::{Signal, kill};
@@ -66,7 +68,7 @@ impl Kept {
             "-ec",
             script,
         ]);
-        assert!(output.status.success(), "{}", text(&output));
+        assert!(output.status.success(), "{}", combined_output(&output));
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
@@ -86,7 +88,7 @@ impl Kept {
         }
         panic!(
             "kubectl {args:?}: wanted {want:?} within {limit} s, last {last:?}\n{}",
-            text(&self.kubectl(&["get", "pods", "-A", "-o", "wide"]))
+            combined_output(&self.kubectl(&["get", "pods", "-A", "-o", "wide"]))
         );
     }
 }
@@ -123,13 +125,13 @@ fn two_control_planes_have_joined_at_once(events: &[serde_json::Value]) {
         .filter(|m| ["announced", "promoted"].contains(m))
         .collect();
     assert_eq!(order, ["announced", "promoted", "announced", "promoted"]);
-    moments_are_seen_when_etcd_says(events);
+    moments_match_the_times_of_etcd(events);
     the_time_of_each_join_has_names(events);
 }
 
 /// Our looks against etcd's own stamps: a moment is seen within one interval and 50 ms of the first member's log line. Where the
 /// looks were further apart than they should be, the machine was too busy to say, and that is said instead.
-fn moments_are_seen_when_etcd_says(events: &[serde_json::Value]) {
+fn moments_match_the_times_of_etcd(events: &[serde_json::Value]) {
     const SLACK: f64 = 50.0;
     let ms = |stamp: &serde_json::Value| stamp["mono_ns"].as_f64().expect("a stamp") / 1e6;
     let mut compared = 0;
@@ -224,9 +226,14 @@ fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
         )
         .replace("voters: 3,", "within: 1s, voters: 9,");
     std::fs::write(&file, nine).expect("written");
-    let output = workflow(&file, cluster.0, &artifacts, &["--retain"]);
-    assert_eq!(output.status.code(), Some(100), "{}", text(&output));
-    let failed: Vec<String> = text(&output)
+    let output = run_workflow(&file, cluster.0, &artifacts, &["--retain"]);
+    assert_eq!(
+        output.status.code(),
+        Some(100),
+        "{}",
+        combined_output(&output)
+    );
+    let failed: Vec<String> = combined_output(&output)
         .lines()
         .filter(|line| line.starts_with("FAIL "))
         .map(str::to_owned)
@@ -250,12 +257,12 @@ fn a_kept_cluster_works_as_people_use_it_and_can_be_saved_and_forked() {
     pods_reach_pods_and_names_resolve(&cluster);
     pods_have_addresses_of_their_nodes_range(&cluster);
     kubeadms_own_suite_passes(&cluster, &artifacts);
-    the_verbs_tell_of_it(&cluster);
+    the_commands_describe_it(&cluster);
     the_agent_reads_metrics_and_control_groups(&cluster);
     let saved = dir.path().join("saved").display().to_string();
     let state = it_is_saved_and_runs_again(&cluster, &saved);
     the_kubeconfig_goes_with_the_cluster(&cluster, &artifacts, &secrets);
-    assert_eq!(left(cluster.0), [""; 0]);
+    assert_eq!(leftovers(cluster.0), [""; 0]);
     a_fork_has_the_saved_state(&cluster, &saved, &state);
 }
 
@@ -373,7 +380,7 @@ fn kubeadms_own_suite_passes(cluster: &Kept, artifacts: &Path) {
     );
 }
 
-fn the_verbs_tell_of_it(cluster: &Kept) {
+fn the_commands_describe_it(cluster: &Kept) {
     let out = |args: &[&str]| String::from_utf8_lossy(&run(args).stdout).trim().to_owned();
     assert!(out(&["get", "clusters"]).lines().any(|l| l == cluster.0));
     assert_eq!(
@@ -416,9 +423,10 @@ fn the_verbs_tell_of_it(cluster: &Kept) {
         .output()
         .expect("script");
     assert!(
-        text(&terminal).contains("/dev/pts/") && text(&terminal).contains(&cluster.first()),
+        combined_output(&terminal).contains("/dev/pts/")
+            && combined_output(&terminal).contains(&cluster.first()),
         "{}",
-        text(&terminal)
+        combined_output(&terminal)
     );
     let kubeconfig = out(&["get", "kubeconfig", "--name", cluster.0]);
     let server = kubeconfig
@@ -444,7 +452,7 @@ fn the_verbs_tell_of_it(cluster: &Kept) {
         cluster.0,
         &dir.path().display().to_string(),
     ]);
-    assert!(output.status.success(), "{}", text(&output));
+    assert!(output.status.success(), "{}", combined_output(&output));
     assert!(
         dir.path()
             .join(cluster.first())
@@ -457,7 +465,11 @@ fn the_verbs_tell_of_it(cluster: &Kept) {
         .output()
         .expect("joinder starts");
     assert_eq!(taken.status.code(), Some(4));
-    assert!(text(&taken).contains("already exists"), "{}", text(&taken));
+    assert!(
+        combined_output(&taken).contains("already exists"),
+        "{}",
+        combined_output(&taken)
+    );
 }
 
 fn the_agent_reads_metrics_and_control_groups(cluster: &Kept) {
@@ -507,9 +519,10 @@ fn it_is_saved_and_runs_again(cluster: &Kept, saved: &str) -> String {
     );
     let second = run(&["fork", saved]);
     assert!(
-        second.status.code() == Some(4) && text(&second).contains("the fork needs its name"),
+        second.status.code() == Some(4)
+            && combined_output(&second).contains("the fork needs its name"),
         "{}",
-        text(&second)
+        combined_output(&second)
     );
     state
 }
@@ -562,7 +575,7 @@ fn a_signal_at_any_time_leaves_nothing() {
         .expect("sent");
         let status = child.wait().expect("ends");
         assert_eq!(status.code(), Some(code), "after {seconds} s");
-        assert_eq!(left("real-s"), [""; 0], "after {seconds} s");
+        assert_eq!(leftovers("real-s"), [""; 0], "after {seconds} s");
         assert_eq!(
             events(dir.path()).last().map(|e| e["exit"].clone()),
             Some(code.into())
@@ -600,7 +613,10 @@ fn two_runs_side_by_side_do_not_touch_each_other() {
         };
         assert_eq!(events(dir.path()).iter().filter(expected).count(), 2);
     }
-    assert_eq!((left("real-a"), left("real-b")), (Vec::new(), Vec::new()));
+    assert_eq!(
+        (leftovers("real-a"), leftovers("real-b")),
+        (Vec::new(), Vec::new())
+    );
 }
 
 #[test]
@@ -609,19 +625,24 @@ fn a_binary_of_ones_own_is_what_runs() {
     let dir = tempfile::tempdir().expect("a folder");
     // joinder itself stands in for a kubeadm: it knows no `init`, and says so.
     let own = binary().display().to_string();
-    let output = workflow(
+    let output = run_workflow(
         Path::new("workflows/join/single.yaml"),
         "real-o",
         dir.path(),
         &["--kubeadm", &own],
     );
-    assert_eq!(output.status.code(), Some(100), "{}", text(&output));
-    assert!(
-        text(&output).contains("kubeadm init failed on real-o-control-plane-1"),
+    assert_eq!(
+        output.status.code(),
+        Some(100),
         "{}",
-        text(&output)
+        combined_output(&output)
     );
-    assert_eq!(left("real-o"), [""; 0]);
+    assert!(
+        combined_output(&output).contains("kubeadm init failed on real-o-control-plane-1"),
+        "{}",
+        combined_output(&output)
+    );
+    assert_eq!(leftovers("real-o"), [""; 0]);
 }
 
 /// Every secret that the cluster's nodes hold, in pieces that a log could hold whole.
@@ -727,7 +748,7 @@ fn the_kubeconfig_goes_with_the_cluster(
             .expect("read")
             .contains("current-context: joinder-real-k")
     );
-    let said = succeeds(&[
+    let printed = succeeds(&[
         "delete",
         "cluster",
         "--name",
@@ -736,8 +757,8 @@ fn the_kubeconfig_goes_with_the_cluster(
         &own_arg,
     ]);
     assert!(
-        !kept.exists() && said.contains(&format!("file {}", kept.display())),
-        "{said}"
+        !kept.exists() && printed.contains(&format!("file {}", kept.display())),
+        "{printed}"
     );
     assert!(
         !std::fs::read_to_string(&own)
@@ -752,20 +773,20 @@ fn the_kubeconfig_goes_with_the_cluster(
 #[ignore = "needs an engine and joinder's images"]
 fn the_doctor_finds_a_machine_fit_on_which_the_other_tests_pass() {
     let output = run(&["doctor", "-o", "json"]);
-    let told: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    let diagnosis: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
     assert_eq!(
-        (output.status.code(), &told["ok"]),
+        (output.status.code(), &diagnosis["ok"]),
         (Some(0), &true.into()),
-        "{told:#}"
+        "{diagnosis:#}"
     );
     let verdict = |name: &str| {
-        told["checks"]
+        diagnosis["checks"]
             .as_array()
             .and_then(|all| all.iter().find(|c| c["name"] == name))
             .map(|c| c["verdict"].clone())
     };
     for name in ["engine", "/dev/kmsg", "images"] {
-        assert_eq!(verdict(name), Some("ok".into()), "{told:#}");
+        assert_eq!(verdict(name), Some("ok".into()), "{diagnosis:#}");
     }
     let version: serde_json::Value =
         serde_json::from_slice(&run(&["version", "-o", "json"]).stdout).expect("JSON");

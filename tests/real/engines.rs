@@ -9,7 +9,7 @@ use joinder::engine::label::{self, Lifetime};
 use joinder::image::lookup::local_images;
 use tokio_util::sync::CancellationToken;
 
-use crate::{binary, block_on, engine, left, run, text};
+use crate::{binary, block_on, combined_output, engine, leftovers, run};
 
 /// Creates one node; only joinder sees the lower limit.
 fn create_with_16_inotify_instances(cluster: &str, dir: &Path, skip_preflight: &str) -> Output {
@@ -42,7 +42,7 @@ fn too_few_inotify_instances_stop_the_creation_unless_the_user_insists() {
     let fix = "sudo sysctl -w fs.inotify.max_user_instances=8192 | sudo tee -a /etc/sysctl.d/";
 
     let refused = create_with_16_inotify_instances(cluster, dir.path(), "");
-    let left_after_refusal = left(cluster);
+    let left_after_refusal = leftovers(cluster);
     let forced = create_with_16_inotify_instances(cluster, dir.path(), "1");
     run(&["delete", "cluster", "--name", cluster]);
 
@@ -50,17 +50,26 @@ fn too_few_inotify_instances_stop_the_creation_unless_the_user_insists() {
         (refused.status.code(), left_after_refusal),
         (Some(4), Vec::new()),
         "{}",
-        text(&refused)
+        combined_output(&refused)
     );
-    assert!(text(&refused).contains(fix), "{}", text(&refused));
+    assert!(
+        combined_output(&refused).contains(fix),
+        "{}",
+        combined_output(&refused)
+    );
 
-    assert_eq!(forced.status.code(), Some(0), "{}", text(&forced));
+    assert_eq!(
+        forced.status.code(),
+        Some(0),
+        "{}",
+        combined_output(&forced)
+    );
     let events = fs::read_to_string(dir.path().join("events.jsonl")).expect("written");
     let warning = events.find(fix);
     assert!(
         warning.is_some() && warning < events.find(r#""type":"worked""#),
         "{}",
-        text(&forced)
+        combined_output(&forced)
     );
 }
 
@@ -125,5 +134,5 @@ fn a_program_that_needs_a_newer_glibc_than_the_image_has_is_refused() {
             && error.to_string().contains("+crt-static"),
         "{error}"
     );
-    assert_eq!(left(cluster), [""; 0]);
+    assert_eq!(leftovers(cluster), [""; 0]);
 }

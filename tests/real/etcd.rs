@@ -1,6 +1,6 @@
 //! etcd alone on a real engine: grown, watched, spoken to from outside, and removed.
 
-use crate::{run, succeeds, text, workflow};
+use crate::{combined_output, run, run_workflow, succeeds};
 use std::path::Path;
 
 /// The cluster that is kept.
@@ -11,7 +11,7 @@ const NAME: &str = "real-etcd-kept";
 #[ignore = "needs an engine and joinder's images"]
 fn one_member_grows_to_three_by_way_of_learners() {
     let dir = tempfile::tempdir().expect("a folder");
-    let said = text(&workflow(
+    let printed = combined_output(&run_workflow(
         Path::new("workflows/etcd/grow.yaml"),
         "real-etcd-grow",
         dir.path(),
@@ -19,8 +19,8 @@ fn one_member_grows_to_three_by_way_of_learners() {
     ));
     // a time may be inconclusive on a busy machine, the members may not
     assert!(
-        said.contains("result       tasks 9 passed") && !said.contains("FAIL "),
-        "{said}"
+        printed.contains("result       tasks 9 passed") && !printed.contains("FAIL "),
+        "{printed}"
     );
     let events = std::fs::read_to_string(dir.path().join("events.jsonl")).expect("kept");
     for word in [
@@ -40,8 +40,13 @@ fn a_cluster_that_is_kept_is_found_and_used_and_removed() {
     let file = dir.path().join("kept.yaml");
     std::fs::write(&file, "version: 2\ncluster: {etcd: {members: 3}}\ntasks:\n- {name: init, timeout: 2m, init: {}, expect: {members: {voters: 3, started: 3}}}\n")
         .expect("written");
-    let output = workflow(&file, NAME, dir.path(), &["--retain"]);
-    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+    let output = run_workflow(&file, NAME, dir.path(), &["--retain"]);
+    assert_eq!(
+        output.status.code(),
+        Some(0),
+        "{}",
+        combined_output(&output)
+    );
     let members = succeeds(&[
         "exec", "--name", NAME, "first", "--", "etcdctl", "member", "list",
     ]);
@@ -69,7 +74,11 @@ fn a_cluster_that_is_kept_is_found_and_used_and_removed() {
     assert!(log.contains("ready to serve client requests"), "{log}");
     let none = run(&["get", "kubeconfig", "--name", NAME]);
     assert_eq!(none.status.code(), Some(4));
-    assert!(text(&none).contains("etcd alone"), "{}", text(&none));
+    assert!(
+        combined_output(&none).contains("etcd alone"),
+        "{}",
+        combined_output(&none)
+    );
     succeeds(&["delete", "cluster", "--name", NAME]);
     assert!(!succeeds(&["get", "clusters"]).contains(NAME));
 }
@@ -97,6 +106,9 @@ tasks:
 - {name: delete, force: true, delete: {}}
 ";
     std::fs::write(&file, back).expect("written");
-    let said = text(&workflow(&file, "real-etcd-back", dir.path(), &[]));
-    assert!(said.contains("result       tasks 11 passed"), "{said}");
+    let printed = combined_output(&run_workflow(&file, "real-etcd-back", dir.path(), &[]));
+    assert!(
+        printed.contains("result       tasks 11 passed"),
+        "{printed}"
+    );
 }

@@ -5,15 +5,20 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::{succeeds, text, workflow};
+use crate::{combined_output, run_workflow, succeeds};
 use joinder::event::{Entry, EtcdCall, Event};
 use joinder::sys::clock::Stamp;
 
 /// Runs a shipped file, which must pass; kubeadm's calls to etcd.
 fn calls_of(file: &str, args: &[&str]) -> Vec<EtcdCall> {
     let dir = tempfile::tempdir().expect("a folder");
-    let output = workflow(Path::new(file), "real-faults", dir.path(), args);
-    assert_eq!(output.status.code(), Some(0), "{file}: {}", text(&output));
+    let output = run_workflow(Path::new(file), "real-faults", dir.path(), args);
+    assert_eq!(
+        output.status.code(),
+        Some(0),
+        "{file}: {}",
+        combined_output(&output)
+    );
     let events = std::fs::read_to_string(dir.path().join("events.jsonl")).expect("events");
     let entry = events
         .lines()

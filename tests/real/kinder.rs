@@ -4,7 +4,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
 
-use crate::{binary, left};
+use crate::{binary, leftovers};
 
 /// The program under the name `kinder`, in a home of its own.
 struct Kinder {
@@ -37,9 +37,9 @@ impl Kinder {
             .output()
             .expect("it starts");
         let out = String::from_utf8_lossy(&output.stdout).into_owned();
-        let said = format!("{out}\n{}", String::from_utf8_lossy(&output.stderr));
-        assert_eq!(output.status.code(), Some(0), "{args:?}: {said}");
-        (out, said)
+        let printed = format!("{out}\n{}", String::from_utf8_lossy(&output.stderr));
+        assert_eq!(output.status.code(), Some(0), "{args:?}: {printed}");
+        (out, printed)
     }
 
     /// Runs a shape, with all of its tasks passing and nothing left.
@@ -59,7 +59,7 @@ impl Kinder {
             junit.contains("failures=\"0\"") && junit.contains("check-cluster"),
             "{junit}"
         );
-        assert_eq!(left(&format!("kinder-{shape}")), [""; 0]);
+        assert_eq!(leftovers(&format!("kinder-{shape}")), [""; 0]);
         let kubeconfig = self
             .dir
             .path()
@@ -86,7 +86,7 @@ fn pause_ends_when_it_is_asked_for_its_version() {
     let kinder = Kinder::new();
     kinder.does(&["create", "cluster", "--name=kinder-pause"]);
     let script = "exec ctr -n k8s.io run --rm \"$(ctr -n k8s.io images ls -q | grep /pause:)\" version /pause -v";
-    let (version, said) = kinder.does(&[
+    let (version, printed) = kinder.does(&[
         "exec",
         "--name=kinder-pause",
         "@cp1",
@@ -98,5 +98,5 @@ fn pause_ends_when_it_is_asked_for_its_version() {
         script,
     ]);
     kinder.does(&["delete", "cluster", "--name=kinder-pause"]);
-    assert!(version.contains("catatonit"), "{said}");
+    assert!(version.contains("catatonit"), "{printed}");
 }

@@ -46,7 +46,7 @@ fn run(args: &[&str]) -> Output {
     joinder(args).output().expect("joinder starts")
 }
 
-fn text(output: &Output) -> String {
+fn combined_output(output: &Output) -> String {
     format!(
         "{}\n{}",
         String::from_utf8_lossy(&output.stdout),
@@ -56,14 +56,19 @@ fn text(output: &Output) -> String {
 
 fn succeeds(args: &[&str]) -> String {
     let output = run(args);
-    assert_eq!(output.status.code(), Some(0), "{args:?}: {}", text(&output));
-    text(&output)
+    assert_eq!(
+        output.status.code(),
+        Some(0),
+        "{args:?}: {}",
+        combined_output(&output)
+    );
+    combined_output(&output)
 }
 
 /// Runs a workflow, with its artifacts in `dir`.
-fn workflow(file: &Path, name: &str, dir: &Path, more: &[&str]) -> Output {
+fn run_workflow(file: &Path, name: &str, dir: &Path, extra_args: &[&str]) -> Output {
     joinder(&["run", "--name", name])
-        .args(more)
+        .args(extra_args)
         .arg("--artifacts")
         .arg(dir)
         .arg(file)
@@ -84,28 +89,18 @@ async fn engine() -> DockerEngine {
 }
 
 /// Names of what the engine has of a cluster. (`scripts/test` compares the whole engine before and after.)
-fn left(cluster: &str) -> Vec<String> {
+fn leftovers(cluster: &str) -> Vec<String> {
     let labels = [format!("{}={cluster}", label::CLUSTER)];
     block_on(async {
         let engine = engine().await;
-        let containers = engine
-            .containers(&labels)
-            .await
-            .expect("listed")
-            .into_iter()
-            .map(|c| c.name);
-        let volumes = engine
-            .volumes(&labels)
-            .await
-            .expect("listed")
-            .into_iter()
-            .map(|v| v.name);
-        let networks = engine
-            .networks(&labels)
-            .await
-            .expect("listed")
-            .into_iter()
-            .map(|n| n.name);
-        containers.chain(volumes).chain(networks).collect()
+        let containers = engine.containers(&labels).await.expect("listed");
+        let volumes = engine.volumes(&labels).await.expect("listed");
+        let networks = engine.networks(&labels).await.expect("listed");
+
+        let mut names = Vec::new();
+        names.extend(containers.into_iter().map(|container| container.name));
+        names.extend(volumes.into_iter().map(|volume| volume.name));
+        names.extend(networks.into_iter().map(|network| network.name));
+        names
     })
 }

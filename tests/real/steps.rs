@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::{left, text, workflow};
+use crate::{combined_output, leftovers, run_workflow};
 
 const NAME: &str = "real-steps";
 
@@ -70,7 +70,7 @@ const RESTORE: &str = "
 
 #[test]
 #[ignore = "needs an engine and joinder's images"]
-fn every_step_does_what_it_says_on_a_real_cluster() {
+fn every_step_works_on_a_real_cluster() {
     use std::os::unix::fs::{PermissionsExt, symlink};
     let dir = tempfile::tempdir().expect("a folder");
     let tree = dir.path().join("tree");
@@ -86,10 +86,10 @@ fn every_step_does_what_it_says_on_a_real_cluster() {
     )
     .expect("written");
 
-    let output = workflow(&file, NAME, &dir.path().join("artifacts"), &[]);
-    let said = text(&output);
+    let output = run_workflow(&file, NAME, &dir.path().join("artifacts"), &[]);
+    let printed = combined_output(&output);
     // Twenty steps on one disk: a promotion after them may be inconclusive for its noise, and for nothing else.
-    let doubts: Vec<&str> = said
+    let inconclusive_lines: Vec<&str> = printed
         .lines()
         .filter(|line| line.starts_with("INCONCLUSIVE"))
         .collect();
@@ -97,13 +97,17 @@ fn every_step_does_what_it_says_on_a_real_cluster() {
         line.contains("the disk was slow before anything was done")
             || line.contains("could not be taken in time")
     };
-    assert!(doubts.iter().all(noise), "{said}");
+    assert!(inconclusive_lines.iter().all(noise), "{printed}");
     assert_eq!(
         output.status.code(),
-        Some(if doubts.is_empty() { 0 } else { 102 }),
-        "{said}"
+        Some(if inconclusive_lines.is_empty() {
+            0
+        } else {
+            102
+        }),
+        "{printed}"
     );
-    assert_eq!(left(NAME), [""; 0]);
+    assert_eq!(leftovers(NAME), [""; 0]);
     for words in [
         "sh left processes running, which joinder killed",
         "there is no folder /no/such",
@@ -112,7 +116,7 @@ fn every_step_does_what_it_says_on_a_real_cluster() {
         "container real-steps-control-plane-2 has exited with code 137, and is running again",
         "real-steps-worker-1 has left the cluster, and its container was removed",
     ] {
-        assert!(said.contains(words), "{words}:\n{said}");
+        assert!(printed.contains(words), "{words}:\n{printed}");
     }
     let back = dir.path().join("back");
     assert_eq!(
@@ -147,13 +151,13 @@ fn one_control_plane_is_upgraded_and_another_is_restored() {
         let file = dir.path().join("steps.yaml");
         let head = "version: 2\ncluster: {loadBalancer: true}\ntasks:\n- {name: init, timeout: 5m, init: {}, expect: {nodes: {ready: 1}}}";
         std::fs::write(&file, [head, tasks].concat()).expect("written");
-        let output = workflow(&file, name, &dir.path().join("artifacts"), &[]);
-        let said = text(&output);
+        let output = run_workflow(&file, name, &dir.path().join("artifacts"), &[]);
+        let printed = combined_output(&output);
         assert!(
-            output.status.success() && wanted.iter().all(|words| said.contains(words)),
-            "{wanted:?}:\n{said}"
+            output.status.success() && wanted.iter().all(|words| printed.contains(words)),
+            "{wanted:?}:\n{printed}"
         );
-        assert_eq!(left(name), [""; 0]);
+        assert_eq!(leftovers(name), [""; 0]);
     };
     std::thread::scope(|scope| {
         scope.spawn(|| {

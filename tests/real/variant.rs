@@ -32,7 +32,7 @@ async fn source(engine: &DockerEngine) -> (String, String) {
 }
 
 /// What builds have left in the engine.
-async fn left(engine: &DockerEngine) -> Vec<String> {
+async fn leftovers(engine: &DockerEngine) -> Vec<String> {
     let build = [format!("{}=build", label::ROLE)];
     let containers = engine
         .containers(&build)
@@ -118,7 +118,7 @@ fn small_image(path: &Path) -> String {
     digest(config.as_bytes())
 }
 
-async fn text(engine: &DockerEngine, container: &str, path: &str) -> String {
+async fn read_file(engine: &DockerEngine, container: &str, path: &str) -> String {
     let mut tar = Vec::new();
     engine.get(container, path, &mut tar).await.expect("read");
     String::from_utf8(joinder::engine::api::only_file(&tar).expect("a file")).expect("UTF-8")
@@ -142,8 +142,8 @@ fn a_variant_has_its_upgrade_at_kinders_paths_and_all_else_of_its_base() {
         .arg(&archive)
         .output()
         .expect("it starts");
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(0), "{said}");
+    let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(0), "{printed}");
     block_on(async {
         let engine = engine().await;
         let image = engine.image(&name).await.expect("asked").expect("there");
@@ -166,10 +166,10 @@ fn a_variant_has_its_upgrade_at_kinders_paths_and_all_else_of_its_base() {
             })
             .await
             .expect("made");
-        let version_file = text(&engine, &container, "/kinder/upgrade/version").await;
-        let base = text(&engine, &container, "/kind/version").await;
-        let note = text(&engine, &container, "/kinder/files/note").await;
-        let stored = text(
+        let version_file = read_file(&engine, &container, "/kinder/upgrade/version").await;
+        let base = read_file(&engine, &container, "/kind/version").await;
+        let note = read_file(&engine, &container, "/kinder/files/note").await;
+        let stored = read_file(
             &engine,
             &container,
             &format!("/kind/store/io.containerd.content.v1.content/blobs/sha256/{digest}"),
@@ -201,7 +201,7 @@ fn a_variant_has_its_upgrade_at_kinders_paths_and_all_else_of_its_base() {
                 "{file}: {found:?}"
             );
         }
-        assert_eq!(left(&engine).await, [""; 0]);
+        assert_eq!(leftovers(&engine).await, [""; 0]);
     });
     assert_eq!(
         std::fs::read_dir(dir.path().join("joinder/image"))
@@ -223,21 +223,28 @@ fn a_signal_ends_a_build_and_leaves_nothing() {
     let mut command = command(&name, &source, dir.path(), dir.path());
     let mut child = command.stderr(Stdio::piped()).spawn().expect("it starts");
     let mut lines = BufReader::new(child.stderr.take().expect("piped"));
-    let mut said = String::new();
-    while !said.contains("taking files out of it") {
-        assert!(lines.read_line(&mut said).expect("read") > 0, "{said}");
+    let mut printed = String::new();
+    while !printed.contains("taking files out of it") {
+        assert!(
+            lines.read_line(&mut printed).expect("read") > 0,
+            "{printed}"
+        );
     }
     kill(
         Pid::from_raw(i32::try_from(child.id()).expect("an id")),
         Signal::SIGINT,
     )
     .expect("sent");
-    lines.read_to_string(&mut said).expect("read");
-    assert_eq!(child.wait().expect("it ends").code(), Some(130), "{said}");
+    lines.read_to_string(&mut printed).expect("read");
+    assert_eq!(
+        child.wait().expect("it ends").code(),
+        Some(130),
+        "{printed}"
+    );
     block_on(async {
         let engine = engine().await;
         assert_eq!(engine.image(&name).await.expect("asked"), None);
-        assert_eq!(left(&engine).await, [""; 0], "{said}");
+        assert_eq!(leftovers(&engine).await, [""; 0], "{printed}");
     });
     assert_eq!(
         std::fs::read_dir(dir.path().join("joinder/image"))

@@ -1,4 +1,4 @@
-//! As much of Kubernetes and etcd as joinder looks at: who is a member, whose API server answers, which nodes are Ready.
+//! As much of Kubernetes and etcd as joinder observes: who is a member, whose API server answers, which nodes are Ready.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use joinder::agent::MemberChange;
 use joinder::event::{EtcdSample, Member, MemberId, MemberStatus, Notice};
 use joinder::sys::clock::Stamp;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::store::Store;
 
@@ -21,25 +21,29 @@ pub(super) struct Kubernetes {
     nodes: BTreeSet<String>,
     /// Nodes of an etcd alone whose etcd runs.
     running: BTreeSet<String>,
-    /// Members that there were so far: an id is never given again.
-    ids: u64,
-    /// What etcd keeps.
+    /// An id is never given again.
+    last_member_id: u64,
     store: Store,
     /// Pods that are not Ready.
     unready: BTreeSet<String>,
-    /// Nodes that have another name than their container, each with that name and its address.
-    renamed: BTreeMap<String, (String, Option<Ipv4Addr>)>,
+    /// Nodes that have another name than their container, by container.
+    renamed: BTreeMap<String, RenamedNode>,
+}
+
+struct RenamedNode {
+    name: String,
+    address: Option<Ipv4Addr>,
 }
 
 impl Kubernetes {
     /// `kubeadm init` makes it on this node. Pods that a test has declared not Ready stay so.
-    pub(super) fn found(&mut self, node: &str, address: Option<Ipv4Addr>) {
+    pub(super) fn init(&mut self, node: &str, address: Option<Ipv4Addr>) {
         *self = Self {
             unready: std::mem::take(&mut self.unready),
             ..Self::default()
         };
         self.add(node, address, false);
-        self.start(node);
+        self.start_member(node);
     }
 
     /// Adds a learner; etcd has one slot for them.
@@ -48,37 +52,49 @@ impl Kubernetes {
         node: &str,
         address: Option<Ipv4Addr>,
     ) -> Result<(), &'static str> {
-        if self.members.values().any(|m| m.learner) {
+        if self.has_learner() {
             return Err("etcdserver: too many learner members in cluster");
         }
         self.add(node, address, true);
         Ok(())
     }
 
+    fn has_learner(&self) -> bool {
+        self.members.values().any(|member| member.learner)
+    }
+
     fn add(&mut self, node: &str, address: Option<Ipv4Addr>, learner: bool) {
-        self.add_at(
-            node,
-            &format!("https://{}:2380", address.expect("nodes are in a network")),
+        let address = address.expect("nodes are in a network");
+        self.add_with_url(node, &format!("https://{address}:2380"), learner);
+    }
+
+    fn add_with_url(&mut self, node: &str, peer_url: &str, learner: bool) {
+        self.last_member_id += 1;
+        let member = Member {
+            id: MemberId(self.last_member_id),
+            name: String::new(),
+            peer_urls: vec![peer_url.to_owned()],
             learner,
-        );
+        };
+        self.members.insert(node.to_owned(), member);
     }
 
-    fn add_at(&mut self, node: &str, url: &str, learner: bool) {
-        self.ids += 1;
-        let id = MemberId(self.ids);
-        let peer_urls = vec![url.to_owned()];
-        self.members.insert(
-            node.to_owned(),
-            Member {
-                id,
-                name: String::new(),
-                peer_urls,
-                learner,
-            },
-        );
+    fn node_with_peer_url(&self, peer_url: &str) -> Option<String> {
+        self.members
+            .iter()
+            .find(|(_, member)| member.peer_urls.iter().any(|url| url == peer_url))
+            .map(|(node, _)| node.clone())
     }
 
-    pub(super) fn start(&mut self, node: &str) {
+    fn node_with_id(&self, id: MemberId) -> Result<String, &'static str> {
+        self.members
+            .iter()
+            .find(|(_, member)| member.id == id)
+            .map(|(node, _)| node.clone())
+            .ok_or("etcdserver: member not found")
+    }
+
+    pub(super) fn start_member(&mut self, node: &str) {
         let name = self.name_of(node).to_owned();
         if let Some(member) = self.members.get_mut(node) {
             member.name = name;
@@ -87,19 +103,26 @@ impl Kubernetes {
 
     /// The node's member, Node object and static pods will have this name.
     pub(super) fn rename(&mut self, node: &str, name: &str, address: Option<Ipv4Addr>) {
-        self.renamed
-            .insert(node.to_owned(), (name.to_owned(), address));
+        let renamed = RenamedNode {
+            name: name.to_owned(),
+            address,
+        };
+        self.renamed.insert(node.to_owned(), renamed);
     }
 
     fn name_of<'a>(&'a self, node: &'a str) -> &'a str {
-        self.renamed.get(node).map_or(node, |(name, _)| name)
+        self.renamed
+            .get(node)
+            .map_or(node, |renamed| renamed.name.as_str())
     }
 
     /// What etcd's manifest says on a node whose learner has just been added.
     pub(super) fn initial_cluster(&self, node: &str) -> Option<Notice> {
-        self.members
-            .get(node)
-            .filter(|member| member.learner && !member.started())?;
+        let member = self.members.get(node)?;
+        if !member.learner || member.started() {
+            return None;
+        }
+
         let entries = self
             .members
             .iter()
@@ -112,67 +135,48 @@ impl Kubernetes {
     }
 
     /// A node's etcd begins; the first one of an etcd alone founds it with those that are named.
-    pub(super) fn spawn(&mut self, node: &str, argv: &[String]) {
-        let flag = |name: &str| {
-            argv.iter()
-                .find_map(|arg| arg.strip_prefix(&format!("--{name}=")))
-                .unwrap_or_default()
-        };
-        if flag("initial-cluster-state") == "new" && self.members.is_empty() {
-            for (name, url) in flag("initial-cluster")
-                .split(',')
-                .filter_map(|member| member.split_once('='))
-            {
-                self.add_at(name, url, false);
+    pub(super) fn start_etcd(&mut self, node: &str, argv: &[String]) {
+        if flag_value(argv, "initial-cluster-state") == "new" && self.members.is_empty() {
+            for entry in flag_value(argv, "initial-cluster").split(',') {
+                if let Some((name, url)) = entry.split_once('=') {
+                    self.add_with_url(name, url, false);
+                }
             }
         }
-        let url = flag("initial-advertise-peer-urls");
-        let added = self
-            .members
-            .iter()
-            .find(|(_, m)| m.peer_urls.iter().any(|has| has == url))
-            .map(|(key, _)| key.clone());
-        if let Some(member) = added.and_then(|key| self.members.remove(&key)) {
+
+        let peer_url = flag_value(argv, "initial-advertise-peer-urls");
+        if let Some(key) = self.node_with_peer_url(peer_url)
+            && let Some(member) = self.members.remove(&key)
+        {
             self.members.insert(node.to_owned(), member);
         }
         self.running.insert(node.to_owned());
-        self.start(node);
+        self.start_member(node);
     }
 
-    pub(super) fn runs(&self, node: &str) -> bool {
+    pub(super) fn is_etcd_running(&self, node: &str) -> bool {
         self.running.contains(node)
     }
 
     /// A node's etcd ends; did it run?
-    pub(super) fn end(&mut self, node: &str) -> bool {
+    pub(super) fn stop_etcd(&mut self, node: &str) -> bool {
         self.running.remove(node)
     }
 
     /// etcd's own rules, as far as the tests need them. A node is known by its URL.
     pub(super) fn change(&mut self, change: &MemberChange) -> Result<Vec<Member>, &'static str> {
-        let of = |members: &BTreeMap<String, Member>, id| {
-            members
-                .iter()
-                .find(|(_, m)| m.id == id)
-                .map(|(node, _)| node.clone())
-        };
         match change {
-            MemberChange::Add { peer_url, .. }
-                if self
-                    .members
-                    .values()
-                    .any(|m| m.peer_urls.contains(peer_url)) =>
-            {
-                return Err("etcdserver: Peer URLs already exists");
-            }
-            MemberChange::Add { learner: true, .. } if self.members.values().any(|m| m.learner) => {
-                return Err("etcdserver: too many learner members in cluster");
-            }
             MemberChange::Add { peer_url, learner } => {
-                self.add_at(&format!("at {peer_url}"), peer_url, *learner)
+                if self.node_with_peer_url(peer_url).is_some() {
+                    return Err("etcdserver: Peer URLs already exists");
+                }
+                if *learner && self.has_learner() {
+                    return Err("etcdserver: too many learner members in cluster");
+                }
+                self.add_with_url(&format!("at {peer_url}"), peer_url, *learner);
             }
             MemberChange::Promote { id } => {
-                let node = of(&self.members, *id).ok_or("etcdserver: member not found")?;
+                let node = self.node_with_id(*id)?;
                 if !self.members[&node].started() {
                     return Err(
                         "etcdserver: can only promote a learner member which is in sync with leader",
@@ -181,15 +185,15 @@ impl Kubernetes {
                 self.promote(&node);
             }
             MemberChange::Remove { id } => {
-                let node = of(&self.members, *id).ok_or("etcdserver: member not found")?;
+                let node = self.node_with_id(*id)?;
                 self.members.remove(&node);
                 self.running.remove(&node);
             }
             MemberChange::Update { id, peer_url } => {
-                let node = of(&self.members, *id).ok_or("etcdserver: member not found")?;
+                let node = self.node_with_id(*id)?;
                 self.members
                     .entry(node)
-                    .and_modify(|m| m.peer_urls = vec![peer_url.clone()]);
+                    .and_modify(|member| member.peer_urls = vec![peer_url.clone()]);
             }
         }
         Ok(self.list())
@@ -230,7 +234,7 @@ impl Kubernetes {
     }
 
     /// This pod is not Ready.
-    pub(super) fn unready(&mut self, pod: &str) {
+    pub(super) fn set_unready(&mut self, pod: &str) {
         self.unready.insert(pod.to_owned());
     }
 
@@ -239,59 +243,74 @@ impl Kubernetes {
         if !self.apis.contains(node) {
             return Err("connection refused".into());
         }
-        let ready = |node: &String| {
-            let address = self.renamed.get(node).and_then(|(_, address)| *address);
-            let status = json!({"addresses": [{"type": "InternalIP", "address": address}], "conditions": [{"type": "Ready", "status": "True"}]});
-            json!({"metadata": {"name": self.name_of(node)}, "status": status})
-        };
-        match path {
-            _ if self
-                .renamed
-                .keys()
-                .any(|container| path.ends_with(container)) =>
-            {
-                Ok((404, "not found".into()))
+        let not_found = (404, "not found".to_owned());
+        if self
+            .renamed
+            .keys()
+            .any(|container| path.ends_with(container))
+        {
+            return Ok(not_found);
+        }
+
+        let body = match path {
+            "/readyz" => return Ok((200, "ok".into())),
+            "/api/v1/nodes" => {
+                let items: Vec<Value> = self
+                    .nodes
+                    .iter()
+                    .map(|node| self.node_object(node))
+                    .collect();
+                json!({"items": items})
             }
-            "/readyz" => Ok((200, "ok".into())),
-            "/api/v1/nodes" => Ok((
-                200,
-                json!({"items": self.nodes.iter().map(ready).collect::<Vec<_>>()}).to_string(),
-            )),
-            _ if path.ends_with("/cluster-info") && self.unready.contains("bootstrap-signer") => {
-                Ok((200, json!({"data": {}}).to_string()))
+            _ if path.ends_with("/cluster-info") => self.cluster_info(),
+            _ if path.starts_with("/api/v1/nodes/") => {
+                json!({"status": {"nodeInfo": {"kubeletVersion": "v1.37.2"}}})
             }
-            _ if path.ends_with("/cluster-info") => Ok((
-                200,
-                json!({"data": {"jws-kubeconfig-abcdef": "signature"}}).to_string(),
-            )),
-            _ if path.starts_with("/api/v1/nodes/") => Ok((
-                200,
-                json!({"status": {"nodeInfo": {"kubeletVersion": "v1.37.2"}}}).to_string(),
-            )),
             _ if path.starts_with("/api/v1/namespaces/kube-system/pods/") => {
-                let pod = path.rsplit('/').next().unwrap_or_default();
-                let ready = if self.unready.contains(pod) {
-                    "False"
-                } else {
-                    "True"
-                };
-                let status = json!({
-                    "conditions": [{"type": "Ready", "status": ready}],
-                    "containerStatuses": [{"image": "example.com/kube:v1.37.2"}],
-                });
-                Ok((200, json!({"status": status}).to_string()))
+                self.pod_object(path.rsplit('/').next().unwrap_or_default())
             }
-            _ => Ok((404, "not found".into())),
+            _ => return Ok(not_found),
+        };
+        Ok((200, body.to_string()))
+    }
+
+    fn node_object(&self, node: &str) -> Value {
+        let address = self.renamed.get(node).and_then(|renamed| renamed.address);
+        let status = json!({
+            "addresses": [{"type": "InternalIP", "address": address}],
+            "conditions": [{"type": "Ready", "status": "True"}],
+        });
+        json!({"metadata": {"name": self.name_of(node)}, "status": status})
+    }
+
+    fn pod_object(&self, pod: &str) -> Value {
+        let ready = if self.unready.contains(pod) {
+            "False"
+        } else {
+            "True"
+        };
+        let status = json!({
+            "conditions": [{"type": "Ready", "status": ready}],
+            "containerStatuses": [{"image": "example.com/kube:v1.37.2"}],
+        });
+        json!({"status": status})
+    }
+
+    fn cluster_info(&self) -> Value {
+        if self.unready.contains("bootstrap-signer") {
+            json!({"data": {}})
+        } else {
+            json!({"data": {"jws-kubeconfig-abcdef": "signature"}})
         }
     }
 
     /// etcd's store as a voter gives it.
     pub(super) fn store(&mut self, node: &str) -> Result<&mut Store, String> {
-        self.settled_members(node)?;
+        self.members_from_voter(node)?;
         Ok(&mut self.store)
     }
 
-    /// The same behind an API server.
+    /// etcd's store as an API server gives it.
     pub(super) fn store_by_api(&mut self) -> Result<&mut Store, String> {
         if self.apis.is_empty() {
             Err("connection refused".into())
@@ -301,27 +320,27 @@ impl Kubernetes {
     }
 
     /// The member list as a voter gives it.
-    pub(super) fn settled_members(&self, node: &str) -> Result<Vec<Member>, String> {
+    pub(super) fn members_from_voter(&self, node: &str) -> Result<Vec<Member>, String> {
         match self.members.get(node) {
-            Some(own) if own.started() && !own.learner => Ok(self.list()),
+            Some(local) if local.started() && !local.learner => Ok(self.list()),
             Some(_) => Err("etcdserver: rpc not supported for learner".into()),
             None => Err("connection refused".into()),
         }
     }
 
-    /// A look at the member of `node`.
+    /// A sample of the member of `node`.
     pub(super) fn sample(&self, node: &str) -> EtcdSample {
-        let own = self.members.get(node).filter(|m| m.started());
-        let status = own.map(|own| MemberStatus {
-            id: own.id,
+        let local = self.members.get(node).filter(|member| member.started());
+        let status = local.map(|local| MemberStatus {
+            id: local.id,
             leader: MemberId(1),
             term: 2,
-            learner: own.learner,
+            learner: local.learner,
             ..Default::default()
         });
         EtcdSample {
             seen: Stamp::now(),
-            members: own.filter(|own| !own.learner).map(|_| self.list()),
+            members: local.filter(|local| !local.learner).map(|_| self.list()),
             error: status
                 .is_none()
                 .then(|| "127.0.0.1:2379: connection refused".to_owned()),
@@ -337,4 +356,12 @@ impl Kubernetes {
         list.sort();
         list
     }
+}
+
+/// The value of `--NAME=VALUE`; empty if the flag is missing.
+fn flag_value<'a>(argv: &'a [String], name: &str) -> &'a str {
+    let prefix = format!("--{name}=");
+    argv.iter()
+        .find_map(|arg| arg.strip_prefix(prefix.as_str()))
+        .unwrap_or_default()
 }

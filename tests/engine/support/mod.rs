@@ -1,4 +1,4 @@
-//! A fake engine, nodes that play their part, and a run over both.
+//! A fake engine, fake nodes, and a run over both.
 
 mod agent;
 #[expect(unreachable_pub, reason = "the crate's own tests use this file too")]
@@ -8,4 +8,7 @@ mod rig;
 mod store;
 
 pub(crate) use agent::{Blindness, Nodes, Script};
-pub(crate) use rig::{Ran, Rig, alone, numbered, plan, task, with, with_size, workflow};
+pub(crate) use rig::{
+    FinishedRun, Rig, numbered, plan, plan_after_join, plan_after_join_of_size,
+    plan_without_cluster, task, workflow,
+};

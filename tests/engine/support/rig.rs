@@ -1,9 +1,9 @@
 //! One engine, its nodes, and runs on them.
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::support::engine::FakeEngine;
 use joinder::cluster::Images;
 use joinder::cluster::node::Overrides;
 use joinder::engine::label::{self, Labels, Lifetime};
@@ -22,13 +22,14 @@ use joinder::workflow::Span;
 use tokio::time::Instant;
 
 use super::Nodes;
+use super::engine::FakeEngine;
 
 /// What kubeadm would have written; the load balancer's address.
-const ADMIN: &str = "server: https://10.213.0.2:6443\n";
+const ADMIN_CONF: &str = "server: https://10.213.0.2:6443\n";
 /// No run may take longer, in virtual time.
-const MOST: Duration = Duration::from_hours(1);
+const RUN_TIMEOUT: Duration = Duration::from_hours(1);
 /// After a run, for what the engine may still carry out.
-const AFTER: Duration = Duration::from_mins(10);
+const SETTLE_TIME: Duration = Duration::from_mins(10);
 
 /// A plan from a workflow's text.
 pub(crate) fn plan(text: &str) -> Plan {
@@ -54,7 +55,7 @@ pub(crate) fn workflow(name: &str, order: &str) -> Plan {
     ))
 }
 
-/// A task with nothing but a step; [`with`] counts it.
+/// A task with nothing but a step; [`plan_after_join`] counts it.
 pub(crate) fn task(name: &str, step: Step) -> Task {
     Task {
         timeout: Span(Duration::from_mins(5)),
@@ -63,12 +64,12 @@ pub(crate) fn task(name: &str, step: Step) -> Task {
 }
 
 /// A cluster `one` of three control planes and a worker that has joined, then these tasks.
-pub(crate) fn with(tasks: Vec<Task>) -> Plan {
-    with_size(3, 1, tasks)
+pub(crate) fn plan_after_join(tasks: Vec<Task>) -> Plan {
+    plan_after_join_of_size(3, 1, tasks)
 }
 
-/// The same of another size.
-pub(crate) fn with_size(control_planes: u8, workers: u8, tasks: Vec<Task>) -> Plan {
+/// Like [`plan_after_join`], for a cluster of another size.
+pub(crate) fn plan_after_join_of_size(control_planes: u8, workers: u8, tasks: Vec<Task>) -> Plan {
     let join = if control_planes + workers > 1 {
         ", {name: join, join: {}}"
     } else {
@@ -82,9 +83,9 @@ pub(crate) fn with_size(control_planes: u8, workers: u8, tasks: Vec<Task>) -> Pl
     numbered(plan)
 }
 
-/// Without the making of a cluster: for steps that need none.
-pub(crate) fn alone(tasks: Vec<Task>) -> Plan {
-    let mut plan = with_size(1, 0, tasks);
+/// For steps that need no cluster.
+pub(crate) fn plan_without_cluster(tasks: Vec<Task>) -> Plan {
+    let mut plan = plan_after_join_of_size(1, 0, tasks);
     plan.tasks.remove(0);
     numbered(plan)
 }
@@ -105,8 +106,8 @@ pub(crate) fn numbered(mut plan: Plan) -> Plan {
     plan
 }
 
-/// What a run came to.
-pub(crate) struct Ran {
+/// The result and the events of a run.
+pub(crate) struct FinishedRun {
     pub(crate) result: CaseResult,
     pub(crate) events: Vec<Event>,
     /// The same with their numbers and times.
@@ -115,93 +116,75 @@ pub(crate) struct Ran {
     pub(crate) took: Duration,
     /// What still carries the run's label some time later.
     pub(crate) left: Vec<String>,
-    /// The kubeconfig beside the artifacts, where it is there at the end.
+    /// The kubeconfig among the artifacts, if it is there at the end.
     pub(crate) kubeconfig: Option<String>,
 }
 
-impl Ran {
-    /// How each task ended, in order. Exactly one end for each is checked by [`Rig::run`].
+impl FinishedRun {
+    /// How each task ended, in order. [`Rig::run`] checks that each has exactly one end.
     pub(crate) fn outcomes(&self) -> Vec<Outcome> {
-        let end = |e: &Event| {
-            if let Event::TaskFinished { outcome, .. } = e {
-                Some(outcome.clone())
-            } else {
-                None
-            }
-        };
-        self.events.iter().filter_map(end).collect()
+        self.events
+            .iter()
+            .filter_map(|event| match event {
+                Event::TaskFinished { outcome, .. } => Some(outcome.clone()),
+                _ => None,
+            })
+            .collect()
     }
 
     /// How the task of this name ended.
     pub(crate) fn outcome(&self, task: &str) -> Outcome {
-        let end = |e: &Event| {
-            if let Event::TaskFinished { name, outcome, .. } = e {
-                (name == task).then(|| outcome.clone())
-            } else {
-                None
-            }
-        };
-        self.events
-            .iter()
-            .find_map(end)
-            .expect("a task of that name")
+        let outcome = self.events.iter().find_map(|event| match event {
+            Event::TaskFinished { name, outcome, .. } if name == task => Some(outcome.clone()),
+            _ => None,
+        });
+        outcome.expect("a task of that name")
     }
 
-    /// Notes and warnings.
-    pub(crate) fn told(&self) -> String {
-        let text = |e: &Event| {
-            if let Event::Note { text } | Event::Warning { text } = e {
-                Some(text.clone())
-            } else {
-                None
+    /// Notes and warnings, one a line.
+    pub(crate) fn messages(&self) -> String {
+        let mut lines = Vec::new();
+        for event in &self.events {
+            if let Event::Note { text } | Event::Warning { text } = event {
+                lines.push(text.as_str());
             }
-        };
-        self.events
-            .iter()
-            .filter_map(text)
-            .collect::<Vec<_>>()
-            .join("\n")
+        }
+        lines.join("\n")
     }
 
-    /// Lines of commands: `node: line`, standard error with an exclamation mark.
+    /// Lines of commands: `node: line`, or `node! line` for standard error.
     pub(crate) fn output(&self) -> Vec<String> {
-        let line = |e: &Event| {
-            let Event::Output {
+        let mut lines = Vec::new();
+        for event in &self.events {
+            if let Event::Output {
                 node, error, line, ..
-            } = e
-            else {
-                return None;
-            };
-            Some(format!("{node}{} {line}", if *error { "!" } else { ":" }))
-        };
-        self.events.iter().filter_map(line).collect()
+            } = event
+            {
+                let separator = if *error { '!' } else { ':' };
+                lines.push(format!("{node}{separator} {line}"));
+            }
+        }
+        lines
     }
 
-    /// Why the first task failed that did.
+    /// The reason of the first task that failed; empty if none did.
     pub(crate) fn reason(&self) -> String {
-        let reason = |o: Outcome| {
-            if let Outcome::Failed { reason } = o {
-                Some(reason)
-            } else {
-                None
+        for outcome in self.outcomes() {
+            if let Outcome::Failed { reason } = outcome {
+                return reason;
             }
-        };
-        self.outcomes()
-            .into_iter()
-            .find_map(reason)
-            .unwrap_or_default()
+        }
+        String::new()
     }
 
-    /// What the last cleaning could not remove.
-    pub(crate) fn told_left(&self) -> Vec<String> {
-        let left = |e: &Event| {
-            if let Event::Cleaned { left, .. } = e {
-                Some(left.clone())
-            } else {
-                None
+    /// What the last clean-up reported that it could not remove.
+    pub(crate) fn reported_leftovers(&self) -> Vec<String> {
+        for event in self.events.iter().rev() {
+            if let Event::Cleaned { left, .. } = event {
+                return left.clone();
             }
-        };
-        self.events.iter().rev().find_map(left).unwrap_or_default()
+        }
+        Vec::new()
     }
 }
 
@@ -222,7 +205,7 @@ impl Rig {
     pub(crate) fn with_kubernetes(version: &str) -> Self {
         let nodes = Nodes::default();
         let engine = FakeEngine::new(Arc::new(nodes.clone()));
-        engine.add_image("node", Labels::new(), files(version));
+        engine.add_image("node", Labels::new(), image_files(version));
         Self {
             engine,
             nodes,
@@ -232,54 +215,72 @@ impl Rig {
 
     /// With one more file in each node.
     pub(crate) fn add_to_image(&self, path: &str, text: &str) {
-        self.engine.add_image(
-            "node",
-            Labels::new(),
-            files("v1.36.3")
-                .into_iter()
-                .chain([(path.to_owned(), text.as_bytes().to_vec())]),
-        );
+        let mut files = image_files("v1.36.3");
+        files.push(image_file(path, text));
+        self.engine.add_image("node", Labels::new(), files);
     }
 
     /// Runs a plan as the run `id`.
-    pub(crate) async fn run(&self, plan: &Plan, id: &str, stop: &Stop) -> Ran {
-        self.run_and(plan, id, stop, false).await
+    pub(crate) async fn run(&self, plan: &Plan, id: &str, stop: &Stop) -> FinishedRun {
+        self.run_with_retain(plan, id, stop, false).await
     }
 
     /// Runs a plan and keeps the cluster where `retain`.
-    pub(crate) async fn run_and(&self, plan: &Plan, id: &str, stop: &Stop, retain: bool) -> Ran {
-        self.run_timed(plan, id, stop, retain, AFTER).await
-    }
-
-    /// Looks for what is left some time after the run; a real clock has none to spare.
-    pub(crate) async fn run_timed(
+    pub(crate) async fn run_with_retain(
         &self,
         plan: &Plan,
         id: &str,
         stop: &Stop,
         retain: bool,
-        after: Duration,
-    ) -> Ran {
-        let events = Bus::new();
-        let mut heard = events.subscribe();
-        let logs = tempfile::tempdir().expect("a folder");
-        let kubeconfig = logs.path().join("kubeconfig");
-        let mut world = World {
+    ) -> FinishedRun {
+        self.run_and_settle(plan, id, stop, retain, SETTLE_TIME)
+            .await
+    }
+
+    /// Runs a plan, and waits for `settle_time` before it lists what is left. A real clock has no such time to spare.
+    pub(crate) async fn run_and_settle(
+        &self,
+        plan: &Plan,
+        id: &str,
+        stop: &Stop,
+        retain: bool,
+        settle_time: Duration,
+    ) -> FinishedRun {
+        let bus = Bus::new();
+        let mut subscription = bus.subscribe();
+        let artifacts = tempfile::tempdir().expect("a folder");
+        let mut world = self.world(plan, id, &bus, artifacts.path());
+
+        let began = Instant::now();
+        let run = timeout(RUN_TIMEOUT, runner::run(plan, &mut world, stop, retain));
+        let result = run.await.expect("a run ends, whatever the engine does");
+        let took = began.elapsed();
+        assert!(world.observer.is_none(), "nobody watches after the end");
+        drop(world);
+
+        tokio::time::sleep(settle_time).await;
+        bus.close();
+        let mut entries = Vec::new();
+        while let Some(entry) = subscription.recv().await {
+            entries.push(entry);
+        }
+        let events: Vec<Event> = entries.iter().map(|entry| entry.event.clone()).collect();
+        assert_each_task_finished_once(plan, &events);
+
+        FinishedRun {
+            result,
+            events,
+            entries,
+            took,
+            left: self.engine.holds(&[format!("{}={id}", label::RUN)]),
+            kubeconfig: std::fs::read_to_string(artifacts.path().join("kubeconfig")).ok(),
+        }
+    }
+
+    fn world(&self, plan: &Plan, id: &str, bus: &Bus, artifacts: &Path) -> World {
+        World {
             topology: plan.topology.clone(),
-            images: Images {
-                node: "node".into(),
-                is_own: self.has_own_image,
-                kubernetes: None,
-                etcd: Some("3.6.16".into()),
-                others: plan
-                    .topology
-                    .nodes
-                    .iter()
-                    .filter_map(|node| node.version.clone())
-                    .map(|v| (v.clone(), format!("node-{v}")))
-                    .collect(),
-                ..Images::default()
-            },
+            images: self.images(plan),
             // any small file: nobody starts it
             overrides: Overrides {
                 joinder: Some(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml").into()),
@@ -289,12 +290,12 @@ impl Rig {
             seed: 7,
             lifetime: Lifetime::Process,
             removal: Duration::from_mins(2),
-            logs: Some(logs.path().join("nodes")),
-            kubeconfig: Some(kubeconfig.clone()),
+            logs: Some(artifacts.join("nodes")),
+            kubeconfig: Some(artifacts.join("kubeconfig")),
             env: plan.env.clone(),
             load: (!plan.load.off).then_some(plan.load),
             runtime: Arc::new(Deadline::new(Arc::new(self.engine.clone()))),
-            events: events.clone(),
+            events: bus.clone(),
             cluster: None,
             management: None,
             observer: None,
@@ -302,55 +303,50 @@ impl Rig {
             faults: Faults::default(),
             kubeadm_overrides: KubeadmOverrides::of(plan.cluster.kubeadm.as_deref())
                 .expect("checked"),
-        };
-        let began = Instant::now();
-        let run = timeout(MOST, runner::run(plan, &mut world, stop, retain));
-        let result = run.await.expect("a run ends, whatever the engine does");
-        let took = began.elapsed();
-        assert!(world.observer.is_none(), "nobody watches after the end");
-        drop(world);
-        tokio::time::sleep(after).await;
-        events.close();
-        let mut entries = Vec::new();
-        while let Some(next) = heard.recv().await {
-            entries.push(next);
         }
-        let told: Vec<Event> = entries.iter().map(|entry| entry.event.clone()).collect();
-        let mut finished: Vec<usize> = told
+    }
+
+    /// `node`, and `node-VERSION` for each node with a version of its own.
+    fn images(&self, plan: &Plan) -> Images {
+        let versions = plan
+            .topology
+            .nodes
             .iter()
-            .filter_map(|e| {
-                if let Event::TaskFinished { index, .. } = e {
-                    Some(*index)
-                } else {
-                    None
-                }
-            })
-            .collect();
-        finished.sort_unstable();
-        let all = plan.all_tasks().count();
-        assert_eq!(
-            finished,
-            (1..=all).collect::<Vec<_>>(),
-            "each task is told to be finished exactly once"
-        );
-        let left = self.engine.holds(&[format!("{}={id}", label::RUN)]);
-        Ran {
-            result,
-            events: told,
-            entries,
-            took,
-            left,
-            kubeconfig: std::fs::read_to_string(kubeconfig).ok(),
+            .filter_map(|node| node.version.clone());
+        Images {
+            node: "node".into(),
+            is_own: self.has_own_image,
+            kubernetes: None,
+            etcd: Some("3.6.16".into()),
+            others: versions
+                .map(|version| (version.clone(), format!("node-{version}")))
+                .collect(),
+            ..Images::default()
         }
     }
 }
 
-/// What a node image has.
-fn files(version: &str) -> Vec<(String, Vec<u8>)> {
-    let file = |path: &str, text: &str| (path.to_owned(), text.as_bytes().to_vec());
+fn assert_each_task_finished_once(plan: &Plan, events: &[Event]) {
+    let mut finished = Vec::new();
+    for event in events {
+        if let Event::TaskFinished { index, .. } = event {
+            finished.push(*index);
+        }
+    }
+    finished.sort_unstable();
+
+    let expected: Vec<usize> = (1..=plan.all_tasks().count()).collect();
+    assert_eq!(finished, expected, "each task finishes exactly once");
+}
+
+fn image_files(version: &str) -> Vec<(String, Vec<u8>)> {
     vec![
-        file("/kind/version", &format!("{version}\n")),
-        file("/etc/kubernetes/pki/ca.crt", "CA"),
-        file("/etc/kubernetes/admin.conf", ADMIN),
+        image_file("/kind/version", &format!("{version}\n")),
+        image_file("/etc/kubernetes/pki/ca.crt", "CA"),
+        image_file("/etc/kubernetes/admin.conf", ADMIN_CONF),
     ]
+}
+
+fn image_file(path: &str, text: &str) -> (String, Vec<u8>) {
+    (path.to_owned(), text.as_bytes().to_vec())
 }

@@ -15,9 +15,9 @@ pub(super) struct Store {
 }
 
 impl Store {
-    /// Carries out the `n`th call of a client.
-    pub(super) fn call(&mut self, load: &Load, n: u64) -> ClientCall {
-        let mut call = blank(load, n);
+    /// Carries out the call of a client that has this number.
+    pub(super) fn call(&mut self, load: &Load, number: u64) -> ClientCall {
+        let mut call = new_call(load, number);
         match call.value {
             Some(value) => {
                 self.revision += 1;
@@ -32,79 +32,75 @@ impl Store {
         }
     }
 
-    /// All that is there, and a read of each register.
-    pub(super) fn kept(&self, node: &str, _prefix: &str) -> Kept {
+    /// The final read: all keys that belong to one writer, and each register.
+    pub(super) fn read_all(&self, node: &str) -> Kept {
         let began = Stamp::now();
-        let mut own: BTreeMap<String, Vec<(u64, u64)>> = BTreeMap::new();
-        for (key, value) in self
-            .values
-            .iter()
-            .filter(|(key, _)| key.starts_with("own/"))
-        {
-            let before = key
-                .trim_end_matches(|c: char| c.is_ascii_digit())
-                .to_owned();
-            own.entry(before).or_default().push((*value, *value));
+
+        let mut ranges_by_prefix: BTreeMap<String, Vec<(u64, u64)>> = BTreeMap::new();
+        for (key, value) in &self.values {
+            if key.starts_with("own/") {
+                let prefix = key.trim_end_matches(|c: char| c.is_ascii_digit());
+                ranges_by_prefix
+                    .entry(prefix.to_owned())
+                    .or_default()
+                    .push((*value, *value));
+            }
         }
-        for ranges in own.values_mut() {
+        for ranges in ranges_by_prefix.values_mut() {
             ranges.sort_unstable();
         }
-        let register = |n| {
-            let key = write_ids::register(n);
-            let (value, client, node) = (
-                self.values.get(&key).copied(),
-                "judge".to_owned(),
-                node.to_owned(),
-            );
-            let (began, ended) = (Stamp::now(), Stamp::now());
-            ClientCall {
-                client,
-                node,
-                op: Op::Read,
-                key,
-                value,
-                began,
-                ended,
-                end: CallEnd::Ok,
-                revision: self.revision,
-            }
-        };
+
         Kept {
             began,
-            own,
-            registers: (0..write_ids::REGISTERS).map(register).collect(),
+            own: ranges_by_prefix,
+            registers: (0..write_ids::REGISTERS)
+                .map(|index| self.read_register(node, write_ids::register(index)))
+                .collect(),
         }
     }
 
-    /// Somebody else takes what begins so away.
+    fn read_register(&self, node: &str, key: String) -> ClientCall {
+        ClientCall {
+            client: "judge".to_owned(),
+            node: node.to_owned(),
+            op: Op::Read,
+            value: self.values.get(&key).copied(),
+            key,
+            began: Stamp::now(),
+            ended: Stamp::now(),
+            end: CallEnd::Ok,
+            revision: self.revision,
+        }
+    }
+
+    /// Deletes the keys with this prefix, without the clients' knowledge.
     pub(super) fn forget(&mut self, prefix: &str) {
         self.values.retain(|key, _| !key.starts_with(prefix));
     }
 }
 
-/// A call that nobody took.
-pub(super) fn failed(load: &Load, n: u64, why: String) -> ClientCall {
+/// A call that reached no server.
+pub(super) fn failed_call(load: &Load, number: u64, error: String) -> ClientCall {
     ClientCall {
         ended: Stamp::now(),
-        end: CallEnd::Failed { why },
-        ..blank(load, n)
+        end: CallEnd::Failed { why: error },
+        ..new_call(load, number)
     }
 }
 
-fn blank(load: &Load, n: u64) -> ClientCall {
+fn new_call(load: &Load, number: u64) -> ClientCall {
     let (op, key, value) = match &load.client {
         Client::Writer { index, .. } => {
-            let Write { key, value } = write_ids::write(&load.node, *index, n);
+            let Write { key, value } = write_ids::write(&load.node, *index, number);
             (Op::Write, key, Some(value))
         }
-        Client::Reader { .. } => (Op::Read, write_ids::register(n), None),
-        Client::ApiWriter { .. } => (Op::Write, "config-map".into(), Some(n)),
+        Client::Reader { .. } => (Op::Read, write_ids::register(number), None),
+        Client::ApiWriter { .. } => (Op::Write, "config-map".into(), Some(number)),
         Client::ApiReader { .. } => (Op::Read, "config-map".into(), None),
     };
-    let (client, node) = (load.name.clone(), load.node.clone());
     ClientCall {
-        client,
-        node,
+        client: load.name.clone(),
+        node: load.node.clone(),
         op,
         key,
         value,

@@ -2,225 +2,252 @@
 
 use std::time::Duration;
 
-use joinder::agent::{Act, CallResult, Pipe, Reply, Side};
-use joinder::sys::clock::Stamp;
+use joinder::agent::{Act, CallResult, Disturb, Pipe, Reply, Side};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::super::kubernetes::Kubernetes;
-use super::{Blindness, Disturbed, One};
+use super::calls::{CallHandler, exited, failed};
+use super::nodes::{Blindness, Disturbance, NodeItem, Proxy};
+use super::programs::argument;
+use crate::support::kubernetes::Kubernetes;
 
-impl One {
-    /// A proxy, until it is told to end or dies.
-    pub(super) async fn proxy(&self) -> CallResult {
-        let died = CancellationToken::new();
+/// The kernel keeps so many characters of a process's name.
+const MAX_PROCESS_NAME: usize = 15;
+
+impl CallHandler {
+    /// Runs a proxy until it is cancelled or dies.
+    pub(super) async fn run_proxy(&self) -> CallResult {
         let delay = self.nodes.lock().proxy_delay;
         sleep(delay).await;
-        self.nodes
-            .lock()
-            .proxies
-            .insert(self.node.clone(), (self.id, self.to.clone()));
-        self.say(CallResult::Proxying { port: 4000 });
-        loop {
-            let dying = self
-                .nodes
-                .lock()
-                .dying
-                .iter()
-                .any(|(node, method)| *node == self.node && method.is_empty());
+        let proxy = Proxy {
+            call_id: self.id,
+            replies: self.replies.clone(),
+        };
+        self.nodes.lock().proxies.insert(self.node.clone(), proxy);
+        self.reply(CallResult::Proxying { port: 4000 });
+
+        let result = loop {
+            let is_killed = self.nodes.lock().killed_proxies.contains(&self.node);
             tokio::select! {
-                () = self.stop.cancelled() => break,
-                () = sleep(Duration::from_millis(50)) => if dying { died.cancel(); break },
+                () = self.stop.cancelled() => break CallResult::Done,
+                () = sleep(Duration::from_millis(50)) => {}
             }
-        }
+            if is_killed {
+                break failed("the proxy of etcd's calls: it was killed");
+            }
+        };
         self.nodes.lock().proxies.remove(&self.node);
-        if died.is_cancelled() {
-            CallResult::Failed {
-                why: "the proxy of etcd's calls: it was killed".into(),
-            }
-        } else {
-            CallResult::Done
-        }
+        result
     }
 
-    /// kubeadm calls etcd, which does `act`; the proxy, where one stands, does what it was told to. Is there an answer?
-    pub(super) async fn calls(&self, method: &str, act: impl FnOnce(&mut Kubernetes)) -> bool {
-        let met: Vec<Disturbed> = {
-            let mut nodes = self.nodes.lock();
-            for dying in nodes
-                .dying
-                .iter_mut()
-                .filter(|dying| dying.0 == self.node && dying.1 == method)
-            {
-                dying.1.clear();
+    pub(super) fn add_disturbance(&self, disturb: Disturb) -> CallResult {
+        self.nodes.lock().disturbances.push(Disturbance {
+            node: self.node.clone(),
+            disturb,
+            call_count: 0,
+            lifted: CancellationToken::new(),
+        });
+        CallResult::Done
+    }
+
+    pub(super) fn lift_disturbance(&self, key: &str) -> CallResult {
+        let mut state = self.nodes.lock();
+        for disturbance in std::mem::take(&mut state.disturbances) {
+            if disturbance.node == self.node && disturbance.disturb.key == key {
+                disturbance.lifted.cancel();
+            } else {
+                state.disturbances.push(disturbance);
             }
-            let there = nodes.proxies.contains_key(&self.node) && nodes.blindness.is_none();
-            let about = nodes
-                .disturbs
-                .iter_mut()
-                .filter(|held| there && held.node == self.node && held.disturb.method == method);
-            let counted = about.map(|held| {
-                held.seen += 1;
-                held.clone()
-            });
-            counted
-                .filter(|held| {
-                    held.seen >= held.disturb.nth
-                        && held.seen - held.disturb.nth < held.disturb.times
-                })
-                .collect()
-        };
-        let told = |held: &Disturbed, how: &str| {
-            if let Some((id, to)) = self.nodes.lock().proxies.get(&self.node) {
-                let said = CallResult::Disturbed {
-                    key: held.disturb.key.clone(),
-                    how: format!("{method} {how}"),
-                    held: how == "held",
-                };
-                let _ = to.send(Reply { id: *id, said });
+        }
+        CallResult::Done
+    }
+
+    /// kubeadm calls etcd, through the proxy if there is one, and etcd applies `effect`. Returns whether kubeadm gets an answer.
+    pub(super) async fn call_etcd(
+        &self,
+        method: &str,
+        effect: impl FnOnce(&mut Kubernetes),
+    ) -> bool {
+        self.kill_proxy_if_fatal(method);
+
+        let mut pending_effect = Some(effect);
+        for disturbance in self.count_call(method) {
+            let reaches_etcd = !matches!(
+                disturbance.disturb.act,
+                Act::Hold { at: Side::Request } | Act::Refuse
+            );
+            if reaches_etcd && let Some(effect) = pending_effect.take() {
+                self.with_cluster(effect);
             }
-        };
-        let mut act = Some(act);
-        for held in met {
-            if held.disturb.act != (Act::Hold { at: Side::Request })
-                && held.disturb.act != Act::Refuse
-                && let Some(act) = act.take()
-            {
-                self.nodes.cluster(&self.node, act);
-            }
-            match held.disturb.act {
+
+            match disturbance.disturb.act {
                 Act::DropAnswer => {
-                    told(&held, "dropped");
+                    self.report_disturbed_call(&disturbance, method, "dropped");
                     sleep(Duration::from_secs(2)).await;
                     return false;
                 }
                 Act::Refuse => {
-                    told(&held, "refused");
+                    self.report_disturbed_call(&disturbance, method, "refused");
                     return false;
                 }
-                Act::Delay { by } => {
-                    sleep(Duration::from_millis(by)).await;
-                    told(&held, "late");
+                Act::Delay { by: millis } => {
+                    sleep(Duration::from_millis(millis)).await;
+                    self.report_disturbed_call(&disturbance, method, "late");
                 }
                 Act::Hold { .. } => {
-                    told(&held, "held");
-                    held.lifted.cancelled().await;
+                    self.report_disturbed_call(&disturbance, method, "held");
+                    disturbance.lifted.cancelled().await;
                 }
             }
         }
-        if let Some(act) = act.take() {
-            self.nodes.cluster(&self.node, act);
+
+        if let Some(effect) = pending_effect {
+            self.with_cluster(effect);
         }
         true
     }
 
-    /// The result of a script in a node that shows no evidence.
-    pub(super) fn blind_script(&self, script: &str, args: &[String]) -> Option<CallResult> {
-        let blindness = self.nodes.lock().blindness?;
-        let lists_processes = script.contains("/comm");
-        let sends_signal = lists_processes && args.get(1).is_some_and(|signal| !signal.is_empty());
-
-        let code = match blindness {
-            Blindness::Empty => 0,
-            Blindness::Errors if sends_signal => return None,
-            Blindness::Errors => {
-                self.say(CallResult::Line {
-                    pipe: Pipe::Err,
-                    seen: Stamp::now(),
-                    text: "No such file or directory".into(),
-                    more: false,
-                });
-                i32::from(lists_processes)
-            }
-        };
-        Some(CallResult::Exited {
-            code: Some(code),
-            signal: None,
-        })
+    fn kill_proxy_if_fatal(&self, method: &str) {
+        let mut state = self.nodes.lock();
+        if state
+            .fatal_methods
+            .contains(&NodeItem::new(&self.node, method))
+        {
+            state.killed_proxies.push(self.node.clone());
+        }
     }
 
-    /// The faults' scripts: signals, what became of processes, rules.
-    pub(super) fn fault_script(&self, script: &str, args: &[String]) -> Option<CallResult> {
-        let say = |text: &str| {
-            self.say(CallResult::Line {
-                pipe: Pipe::Out,
-                seen: Stamp::now(),
-                text: text.to_owned(),
-                more: false,
-            })
-        };
-        let arg = |at: usize| args.get(at).cloned().unwrap_or_default();
-        let exit = |code| {
-            Some(CallResult::Exited {
-                code: Some(code),
-                signal: None,
-            })
-        };
-        let mut nodes = self.nodes.lock();
-        let nodes = &mut *nodes;
-        let key = (self.node.clone(), arg(0));
-        if script.contains("/comm") {
-            if let Some(samples) = nodes.between.get_mut(&key)
-                && *samples > 0
-            {
-                *samples -= 1;
-                return exit(0);
-            }
-            let kubeadm = nodes.running.get(&self.node).cloned();
-            // the kernel keeps 15 characters of a name
-            if arg(0).len() > 15 || arg(0) == "kubeadm" && kubeadm.is_none() {
-                return exit(0);
-            }
-            let paused = nodes.paused.contains(&key);
-            let id = nodes.processes.entry(key.clone()).or_insert(7);
-            say(&format!("{id} {}", if paused { "T" } else { "S" }));
-            match (arg(0).as_str(), arg(1).as_str()) {
-                ("kubeadm", "KILL") => kubeadm.iter().for_each(CancellationToken::cancel),
-                // the kubelet or systemd starts the next one
-                (_, "KILL" | "TERM") => *id += 1,
-                (_, "STOP") => nodes.paused.push(key),
-                (_, "CONT") => nodes.paused.retain(|other| *other != key),
-                _ => {}
-            }
-            return exit(0);
+    /// Counts a call that passes the proxy, and returns the disturbances that are due for it.
+    fn count_call(&self, method: &str) -> Vec<Disturbance> {
+        let mut state = self.nodes.lock();
+        if !state.proxies.contains_key(&self.node) || state.blindness.is_some() {
+            return Vec::new();
         }
-        if script.contains("was created with") {
-            if nodes.edited.contains(&key) {
-                say(&format!(
+
+        let mut due = Vec::new();
+        for disturbance in &mut state.disturbances {
+            if disturbance.node != self.node || disturbance.disturb.method != method {
+                continue;
+            }
+            disturbance.call_count += 1;
+            let earlier_hits = disturbance.call_count.checked_sub(disturbance.disturb.nth);
+            if earlier_hits.is_some_and(|hits| hits < disturbance.disturb.times) {
+                due.push(disturbance.clone());
+            }
+        }
+        due
+    }
+
+    fn report_disturbed_call(&self, disturbance: &Disturbance, method: &str, fate: &str) {
+        if let Some(proxy) = self.nodes.lock().proxies.get(&self.node) {
+            let report = CallResult::Disturbed {
+                key: disturbance.disturb.key.clone(),
+                how: format!("{method} {fate}"),
+                held: matches!(disturbance.disturb.act, Act::Hold { .. }),
+            };
+            let _ = proxy.replies.send(Reply {
+                id: proxy.call_id,
+                said: report,
+            });
+        }
+    }
+
+    /// The result of a script, if the node shows no evidence.
+    pub(super) fn run_blind_script(&self, script: &str, args: &[String]) -> Option<CallResult> {
+        let blindness = self.nodes.lock().blindness?;
+        let lists_processes = script.contains("/comm");
+        let sends_signal = lists_processes && !argument(args, 1).is_empty();
+
+        match blindness {
+            Blindness::Empty => Some(exited(0)),
+            Blindness::Errors if sends_signal => None,
+            Blindness::Errors => {
+                self.print_to(Pipe::Err, "No such file or directory");
+                Some(exited(i32::from(lists_processes)))
+            }
+        }
+    }
+
+    /// The result of a script, if it belongs to a fault.
+    pub(super) fn run_fault_script(&self, script: &str, args: &[String]) -> Option<CallResult> {
+        let target = NodeItem::new(&self.node, argument(args, 0));
+        if script.contains("/comm") {
+            self.list_and_signal_process(target, argument(args, 1));
+        } else if script.contains("was created with") {
+            if self.nodes.lock().edited_manifests.contains(&target) {
+                self.print(&format!(
                     "a container of {} was created with {}{}",
-                    arg(0),
-                    arg(2),
-                    arg(3)
+                    target.name,
+                    argument(args, 2),
+                    argument(args, 3)
                 ));
             }
-            return exit(0);
-        }
-        if script.contains("kept=/etc/kubernetes/joinder-") {
-            nodes.edited.retain(|other| *other != key);
+        } else if script.contains("kept=/etc/kubernetes/joinder-") {
+            let mut state = self.nodes.lock();
+            state
+                .edited_manifests
+                .retain(|manifest| *manifest != target);
             if script.contains("until") {
-                nodes.edited.push(key);
+                state.edited_manifests.push(target);
             }
-            return exit(0);
+        } else if script.contains("grep -oE \"(x509|tls)") {
+            self.print(&format!("x509: certificate {}", argument(args, 1)));
+        } else if script.contains("nft list") {
+            self.print("5 packets dropped");
+        } else if script.contains("nft -f") {
+            return Some(self.change_nft_table(script, target));
+        } else {
+            return None;
         }
-        if script.contains("grep -oE \"(x509|tls)") {
-            say(&format!("x509: certificate {}", arg(1)));
-            return exit(0);
+        Some(exited(0))
+    }
+
+    /// Prints the id and state of a process if it runs, and then sends the signal, which may be empty.
+    fn list_and_signal_process(&self, process: NodeItem, signal: &str) {
+        let mut guard = self.nodes.lock();
+        let state = &mut *guard;
+        if let Some(samples) = state.absent_samples.get_mut(&process)
+            && *samples > 0
+        {
+            *samples -= 1;
+            return;
         }
-        if script.contains("nft list") {
-            say("5 packets dropped");
-            return exit(0);
+        let is_kubeadm = process.name == "kubeadm";
+        let kubeadm = state.running_kubeadms.get(&self.node).cloned();
+        if process.name.len() > MAX_PROCESS_NAME || (is_kubeadm && kubeadm.is_none()) {
+            return;
         }
-        if script.contains("nft -f") {
-            if nodes.no_nft && !script.contains("delete") {
-                say("there is no nft in this image");
-                return exit(3);
-            }
-            nodes.tables.retain(|other| *other != key);
-            if !script.contains("delete") {
-                nodes.tables.push(key);
-            }
-            return exit(0);
+
+        let status = if state.paused.contains(&process) {
+            "T"
+        } else {
+            "S"
+        };
+        let id = state.process_ids.entry(process.clone()).or_insert(7);
+        self.print(&format!("{id} {status}"));
+
+        match signal {
+            "KILL" if is_kubeadm => kubeadm.expect("it runs").cancel(),
+            // the kubelet or systemd starts the next one
+            "KILL" | "TERM" => *id += 1,
+            "STOP" => state.paused.push(process),
+            "CONT" => state.paused.retain(|paused| *paused != process),
+            _ => {}
         }
-        None
+    }
+
+    fn change_nft_table(&self, script: &str, table: NodeItem) -> CallResult {
+        let adds_table = !script.contains("delete");
+        let mut state = self.nodes.lock();
+        if adds_table && state.no_nft {
+            self.print("there is no nft in this image");
+            return exited(3);
+        }
+
+        state.nft_tables.retain(|other| *other != table);
+        if adds_table {
+            state.nft_tables.push(table);
+        }
+        exited(0)
     }
 }

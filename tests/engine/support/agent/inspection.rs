@@ -1,4 +1,4 @@
-//! The inspection of a node, played: each is a copy of the first control plane of a real run, with its own name and address.
+//! Fake inspections: each is a copy of the first control plane of a real run, with its own name and address.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -21,23 +21,23 @@ static RECORDED: LazyLock<Box<Inspection>> = LazyLock::new(|| {
 
 pub(super) fn inspect(options: &InspectOptions) -> Box<Inspection> {
     let recorded = serde_json::to_string(&*RECORDED).expect("JSON");
-    let own = recorded
+    let adapted = recorded
         .replace(&RECORDED.name, &options.host_name)
         .replace(&RECORDED.address.to_string(), &options.address.to_string());
-    let mut inspection: Box<Inspection> = serde_json::from_str(&own).expect("an inspection");
+    let mut inspection: Box<Inspection> = serde_json::from_str(&adapted).expect("an inspection");
 
     inspection
         .files
         .retain(|path, _| !path.ends_with("super-admin.conf"));
     for file in inspection.files.values_mut() {
         let certificates = match &mut file.content {
-            Content::Certificates(all) => all.as_mut_slice(),
+            Content::Certificates(chain) => chain.as_mut_slice(),
             Content::Kubeconfig(kubeconfig) => kubeconfig.client.as_mut_slice(),
             _ => continue,
         };
         for certificate in certificates {
-            (certificate.not_before, certificate.not_after) =
-                (jiff::Timestamp::MIN, jiff::Timestamp::MAX);
+            certificate.not_before = jiff::Timestamp::MIN;
+            certificate.not_after = jiff::Timestamp::MAX;
         }
     }
     inspection.probes = options.probes.then(|| probes(options.address));
@@ -61,16 +61,17 @@ fn probes(address: Ipv4Addr) -> Probes {
 
 /// Each URL leads to the address in it.
 pub(super) fn reach(urls: &BTreeSet<AdvertisedUrl>) -> Neighbour {
-    let address = |url: &str| {
-        url.split([':', '/'])
-            .find_map(|part| part.parse::<IpAddr>().ok())
-            .expect("an address")
-    };
     Neighbour {
         reached: urls
             .iter()
-            .map(|AdvertisedUrl { url, .. }| (url.clone(), Ok(address(url))))
+            .map(|AdvertisedUrl { url, .. }| (url.clone(), Ok(address_in(url))))
             .collect(),
         shared_keys: [].into(),
     }
+}
+
+fn address_in(url: &str) -> IpAddr {
+    url.split([':', '/'])
+        .find_map(|part| part.parse().ok())
+        .expect("an address")
 }

@@ -1,105 +1,87 @@
-//! kubeadm, played: a few lines and some sleep.
+//! A fake kubeadm: a few lines and some sleep.
 
 use std::time::Duration;
 
-use joinder::agent::{CallResult, Pipe};
-use joinder::sys::clock::Stamp;
+use joinder::agent::CallResult;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use super::One;
+use super::calls::{CallHandler, exited, killed_by};
+use super::nodes::Script;
 
-/// How kubeadm behaves on a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Script {
-    /// It fails in its phase `etcd`, with this error line above a stack.
-    Fails(&'static str),
-    /// It never ends by itself.
-    Hangs,
-    /// It does not even end when it is told to.
-    Stubborn,
-    /// `init` ends well, but no API server ever answers.
-    NoApi,
-    /// `init` has its API server ready, but does not end: it cannot reach it through the load balancer.
-    WaitsForBalancer,
-    /// `reset` ends well, but only warns that the member is still there.
-    LeavesMember,
-    /// `join` gives the node this name.
-    Named(&'static str),
+/// Which parts of a join one call of kubeadm carries out.
+#[derive(Clone, Copy)]
+struct JoinPhases {
+    before_etcd: bool,
+    etcd: bool,
+    after_etcd: bool,
 }
 
-impl One {
-    pub(super) async fn kubeadm(&self, argv: &[String]) -> CallResult {
-        self.say(CallResult::Started { pid: 42 });
-        let script = self.nodes.lock().scripts.get(&self.node).cloned();
-        let skipped = argv
-            .iter()
-            .position(|arg| arg == "--skip-phases")
-            .map(|at| argv[at + 1].clone())
-            .unwrap_or_default();
-        let work = async {
-            match (argv[1].as_str(), argv[2].as_str()) {
-                ("init", _) => self.init(script.as_ref()).await,
-                ("reset", _) => self.reset(script.as_ref()).await,
-                ("join", "phase") => self.join(script.as_ref(), [false, true, false]).await,
-                ("upgrade", _) => 0,
-                _ => {
-                    self.join(
-                        script.as_ref(),
-                        [
-                            !skipped.contains("preflight"),
-                            skipped.is_empty(),
-                            !skipped.contains("kubelet-wait"),
-                        ],
-                    )
-                    .await
-                }
-            }
-        };
+impl JoinPhases {
+    const ONLY_ETCD: Self = Self {
+        before_etcd: false,
+        etcd: true,
+        after_etcd: false,
+    };
+
+    fn not_skipped_by(argv: &[String]) -> Self {
+        let flag_index = argv.iter().position(|arg| arg == "--skip-phases");
+        let skipped = flag_index.map_or("", |index| argv[index + 1].as_str());
+        Self {
+            before_etcd: !skipped.contains("preflight"),
+            etcd: skipped.is_empty(),
+            after_etcd: !skipped.contains("kubelet-wait"),
+        }
+    }
+}
+
+impl CallHandler {
+    pub(super) async fn run_kubeadm(&self, argv: &[String]) -> CallResult {
+        self.reply(CallResult::Started { pid: 42 });
+        let script = self.script();
+        let work = self.run_subcommand(argv, script.as_ref());
         tokio::pin!(work);
+
         let killed = CancellationToken::new();
         self.nodes
             .lock()
-            .running
+            .running_kubeadms
             .insert(self.node.clone(), killed.clone());
-        let code = tokio::select! {
-            code = &mut work => Some(code),
-            () = killed.cancelled() => {
-                self.nodes.lock().running.remove(&self.node);
-                return CallResult::Exited { code: None, signal: Some(9) };
-            }
+        let result = tokio::select! {
+            code = &mut work => exited(code),
+            () = killed.cancelled() => killed_by(9),
             () = self.stop.cancelled() => {
                 self.nodes.lock().cancelled.push(self.node.clone());
                 if script == Some(Script::Stubborn) {
                     work.await;
                 }
-                None
+                killed_by(15)
             }
         };
-        self.nodes.lock().running.remove(&self.node);
-        CallResult::Exited {
-            code,
-            signal: code.is_none().then_some(15),
+        self.nodes.lock().running_kubeadms.remove(&self.node);
+        result
+    }
+
+    /// Returns the exit code.
+    async fn run_subcommand(&self, argv: &[String], script: Option<&Script>) -> i32 {
+        match (argv[1].as_str(), argv[2].as_str()) {
+            ("init", _) => self.init(script).await,
+            ("reset", _) => self.reset(script).await,
+            ("join", "phase") => self.join(script, JoinPhases::ONLY_ETCD).await,
+            ("upgrade", _) => 0,
+            _ => self.join(script, JoinPhases::not_skipped_by(argv)).await,
         }
     }
 
-    pub(super) async fn line(&self, text: &str) {
-        sleep(Duration::from_millis(200)).await;
-        self.say(CallResult::Line {
-            pipe: Pipe::Out,
-            seen: Stamp::now(),
-            text: text.to_owned(),
-            more: false,
-        });
-    }
-
-    /// Says the error and a stack, or never returns, where the script says so.
+    /// Prints an error and a stack and returns the exit code, or never returns, if the script demands it.
     async fn misbehave(&self, script: Option<&Script>) -> Option<i32> {
         match script? {
             Script::Fails(error) => {
-                self.line(error).await;
-                self.line("k8s.io/kubernetes/cmd/kubeadm/app/cmd/phases/workflow.(*Runner).Run")
-                    .await;
+                self.print_slowly(error).await;
+                self.print_slowly(
+                    "k8s.io/kubernetes/cmd/kubeadm/app/cmd/phases/workflow.(*Runner).Run",
+                )
+                .await;
                 Some(1)
             }
             Script::Hangs | Script::Stubborn => std::future::pending().await,
@@ -115,99 +97,104 @@ impl One {
             "[certs] Generating certificates",
             "[etcd] Creating static Pod manifest",
         ] {
-            self.line(text).await;
+            self.print_slowly(text).await;
         }
         if let Some(code) = self.misbehave(script).await {
             return code;
         }
-        self.nodes
-            .cluster(&self.node, |k| k.found(&self.node, self.address));
-        self.line("[wait-control-plane] Waiting for the kubelet to boot up the control plane")
-            .await;
+        self.with_cluster(|cluster| cluster.init(&self.node, self.address));
+        self.print_slowly(
+            "[wait-control-plane] Waiting for the kubelet to boot up the control plane",
+        )
+        .await;
         if script == Some(&Script::NoApi) {
             return 0;
         }
-        self.nodes.cluster(&self.node, |k| k.serve_api(&self.node));
+        self.with_cluster(|cluster| cluster.serve_api(&self.node));
         if script == Some(&Script::WaitsForBalancer) {
             std::future::pending::<()>().await;
         }
-        self.line("[upload-certs] Storing the certificates in Secret")
+        self.print_slowly("[upload-certs] Storing the certificates in Secret")
             .await;
-        self.nodes.cluster(&self.node, |k| k.register(&self.node));
+        self.with_cluster(|cluster| cluster.register(&self.node));
         0
     }
 
     async fn reset(&self, script: Option<&Script>) -> i32 {
-        self.line("[reset] Stopping the kubelet service").await;
+        self.print_slowly("[reset] Stopping the kubelet service")
+            .await;
         if let Some(code) = self.misbehave(script).await {
             return code;
         }
         if script == Some(&Script::LeavesMember) {
-            self.line("Failed to remove etcd member: context deadline exceeded, please manually remove this etcd member").await;
+            self.print_slowly("Failed to remove etcd member: context deadline exceeded, please manually remove this etcd member").await;
         } else {
-            self.nodes.cluster(&self.node, |k| k.leave(&self.node));
+            self.with_cluster(|cluster| cluster.leave(&self.node));
         }
         0
     }
 
-    /// The phases before etcd's, etcd's, and those after it.
-    async fn join(&self, script: Option<&Script>, [before, etcd, after]: [bool; 3]) -> i32 {
+    async fn join(&self, script: Option<&Script>, phases: JoinPhases) -> i32 {
         if let Some(Script::Named(name)) = script {
-            self.nodes
-                .cluster(&self.node, |k| k.rename(&self.node, name, self.address));
+            self.with_cluster(|cluster| cluster.rename(&self.node, name, self.address));
         }
-        if before {
-            if self
-                .nodes
-                .cluster(&self.node, |k| k.is_registered(&self.node))
-            {
+
+        if phases.before_etcd {
+            if self.with_cluster(|cluster| cluster.is_registered(&self.node)) {
                 let error = "error execution phase kubelet-start: a Node with this name and status \"Ready\" already exists in the cluster";
-                self.line(error).await;
+                self.print_slowly(error).await;
                 return 1;
             }
-            self.line("[preflight] Reading configuration from the cluster")
+            self.print_slowly("[preflight] Reading configuration from the cluster")
                 .await;
-            self.line("[kubelet-start] Starting the kubelet").await;
+            self.print_slowly("[kubelet-start] Starting the kubelet")
+                .await;
         }
         if !self.node.contains("-control-plane-") {
-            self.nodes.cluster(&self.node, |k| k.register(&self.node));
+            self.with_cluster(|cluster| cluster.register(&self.node));
             return 0;
         }
-        if etcd {
-            self.line("[etcd] Announced new etcd member joining to the existing etcd cluster")
-                .await;
+
+        if phases.etcd {
+            self.print_slowly(
+                "[etcd] Announced new etcd member joining to the existing etcd cluster",
+            )
+            .await;
             if let Some(code) = self.misbehave(script).await {
                 return code;
             }
-            self.etcd().await;
+            self.join_etcd().await;
         }
-        if after {
-            self.line("[mark-control-plane] Marking the node as control-plane")
+
+        if phases.after_etcd {
+            self.print_slowly("[mark-control-plane] Marking the node as control-plane")
                 .await;
-            self.nodes.cluster(&self.node, |k| {
-                k.serve_api(&self.node);
-                k.register(&self.node);
+            self.with_cluster(|cluster| {
+                cluster.serve_api(&self.node);
+                cluster.register(&self.node);
             });
         }
         0
     }
 
-    async fn etcd(&self) {
-        while let Err(why) = self
-            .nodes
-            .cluster(&self.node, |k| k.add_learner(&self.node, self.address))
+    async fn join_etcd(&self) {
+        while let Err(error) =
+            self.with_cluster(|cluster| cluster.add_learner(&self.node, self.address))
         {
-            self.line(why).await;
+            self.print_slowly(error).await;
         }
-        self.calls("MemberAdd", |_| {}).await;
+        self.call_etcd("MemberAdd", |_| {}).await;
         sleep(Duration::from_millis(500)).await;
-        self.nodes.cluster(&self.node, |k| k.start(&self.node));
+        self.with_cluster(|cluster| cluster.start_member(&self.node));
         sleep(Duration::from_millis(500)).await;
-        while !self.calls("MemberPromote", |k| k.promote(&self.node)).await {
+        while !self
+            .call_etcd("MemberPromote", |cluster| cluster.promote(&self.node))
+            .await
+        {
             sleep(Duration::from_millis(500)).await;
         }
-        // kubeadm looks for the whole cluster's health before it goes on
-        self.line("[etcd] Waiting for the new etcd member to join the cluster")
+        // kubeadm checks the whole cluster's health before it goes on
+        self.print_slowly("[etcd] Waiting for the new etcd member to join the cluster")
             .await;
     }
 }

@@ -1,0 +1,236 @@
+//! Markdown for the reference pages, made from the descriptions in the schema.
+
+use std::fmt::Write;
+
+use serde_json::Value;
+
+use super::json_schema::{referenced_name, resolve};
+
+/// What the reference calls a type, with the place that explains it.
+const TYPE_NAMES: [(&str, &str); 18] = [
+    ("Span", "duration"),
+    ("Size", "size"),
+    ("Selector", "[selector](../workflows.md#selectors)"),
+    ("Scalar", "text or number"),
+    ("Map_of_Scalar", "map of texts and numbers"),
+    ("Task", "[task](../workflows.md#tasks)"),
+    ("Expectations", "[expectations](expectations.md)"),
+    ("Fault", "[fault](faults.md)"),
+    ("Trigger", "[trigger](#triggers)"),
+    ("Action", "map with one of the keys below"),
+    ("Until", "duration, `step-end` or `run-end`"),
+    ("Location", "path, or `NODES:/PATH`"),
+    (
+        "Compare_uint",
+        "number or [bounds](../workflows.md#expectations)",
+    ),
+    (
+        "Compare_Span",
+        "duration or [bounds](../workflows.md#expectations)",
+    ),
+    ("Limit_Span", "duration or percentage"),
+    ("Limit_Size", "size or percentage"),
+    ("When", "[versions](../workflows.md#tasks)"),
+    ("Percent", "percentage"),
+];
+
+/// A section for each of these keys of a type: what it does, a table of its keys, and its examples.
+pub(crate) fn sections(types: &Value, parent: &str, keys: &[&str]) -> String {
+    let defs = &types["$defs"];
+    let properties = &defs[parent]["properties"];
+    keys.iter()
+        .map(|key| section(key, &properties[*key], defs))
+        .collect()
+}
+
+fn section(key: &str, property: &Value, defs: &Value) -> String {
+    let property = flattened_definition(key, defs).unwrap_or_else(|| without_null(property));
+    let definition = resolve(property, defs);
+    let description = property
+        .get("description")
+        .or(definition.get("description"))
+        .and_then(Value::as_str)
+        .expect("a description");
+    let (summary, details) = description.split_once("\n\n").unwrap_or((description, ""));
+
+    let mut text = format!("\n## `{key}`\n\n{summary}\n");
+    if let Some(name) = known_type_name(property) {
+        let _ = write!(text, "\n`{key}` is a {name}.\n");
+    } else {
+        let map = match definition.get("items") {
+            Some(item) => resolve(item, defs),
+            None => definition,
+        };
+        text.push_str(&table(map, defs));
+    }
+    if !details.is_empty() {
+        let _ = write!(text, "\n{details}\n");
+    }
+    text
+}
+
+/// The type that is named like a key and has that key itself: `args` and `dir` stand next to `cmd`, and are described with it.
+fn flattened_definition<'a>(key: &str, defs: &'a Value) -> Option<&'a Value> {
+    let (_, definition) = defs
+        .as_object()?
+        .iter()
+        .find(|(name, _)| name.eq_ignore_ascii_case(key))?;
+    definition["properties"]
+        .get(key)
+        .is_some()
+        .then_some(definition)
+}
+
+/// A map inside another one, which gets a table of its own.
+struct NestedMap<'a> {
+    /// The keys that have this type.
+    keys: Vec<&'a str>,
+    schema: &'a Value,
+}
+
+/// The keys of a map, and below them those of the maps in it.
+pub(crate) fn table(map: &Value, defs: &Value) -> String {
+    let Some(properties) = map["properties"]
+        .as_object()
+        .filter(|properties| !properties.is_empty())
+    else {
+        return String::new();
+    };
+    let mut keys: Vec<&str> = properties.keys().map(String::as_str).collect();
+    keys.sort_by_key(|key| (!is_required(map, key), !is_alternative(map, key)));
+
+    let mut text = "\n| key | type | default | what it does |\n|---|---|---|---|\n".to_owned();
+    let mut nested_maps: Vec<NestedMap<'_>> = Vec::new();
+    for key in keys {
+        text.push_str(&row(map, key, defs));
+        let Some(schema) = nested_map(&properties[key], defs) else {
+            continue;
+        };
+        match nested_maps
+            .iter_mut()
+            .find(|nested| nested.schema == schema)
+        {
+            Some(nested) => nested.keys.push(key),
+            None => nested_maps.push(NestedMap {
+                keys: vec![key],
+                schema,
+            }),
+        }
+    }
+
+    for nested in nested_maps {
+        let keys: Vec<String> = nested.keys.iter().map(|key| format!("`{key}`")).collect();
+        let _ = write!(
+            text,
+            "\nKeys of {}:\n{}",
+            keys.join(" and "),
+            table(nested.schema, defs)
+        );
+    }
+    text
+}
+
+fn row(map: &Value, key: &str, defs: &Value) -> String {
+    let property = &map["properties"][key];
+    let full_description = description_as_line(property);
+    let (description, described_default) = full_description
+        .rsplit_once(" Default: ")
+        .unwrap_or((full_description.as_str(), ""));
+
+    let default = match property.get("default") {
+        _ if is_required(map, key) => "required".to_owned(),
+        _ if is_alternative(map, key) => "one of these is required".to_owned(),
+        Some(Value::String(word)) if word.is_empty() => String::new(),
+        Some(Value::String(word)) => format!("`{word}`"),
+        Some(Value::Array(_) | Value::Object(_)) => "none".to_owned(),
+        Some(value) if !value.is_null() => format!("`{value}`"),
+        _ => described_default.trim_end_matches('.').to_owned(),
+    };
+
+    let schema = without_null(property);
+    let name = type_name(schema, defs);
+    let variants = describe_variants(resolve(schema, defs));
+    format!("| `{key}` | {name} | {default} | {description}{variants} |\n")
+}
+
+/// A line for each word of an enum.
+fn describe_variants(definition: &Value) -> String {
+    let mut text = String::new();
+    for variant in elements(&definition["oneOf"]) {
+        if let Some(word) = variant.get("const") {
+            let word = word.as_str().unwrap_or_default();
+            let _ = write!(text, "<br>`{word}`: {}", description_as_line(variant));
+        }
+    }
+    text
+}
+
+/// The map that a property is, or is a list of, unless another page explains it.
+fn nested_map<'a>(property: &'a Value, defs: &'a Value) -> Option<&'a Value> {
+    let schema = without_null(property);
+    let item = resolve(schema, defs).get("items").unwrap_or(schema);
+    let map = resolve(item, defs);
+    let needs_table = known_type_name(item).is_none() && map.get("properties").is_some();
+    needs_table.then_some(map)
+}
+
+fn description_as_line(schema: &Value) -> String {
+    schema["description"]
+        .as_str()
+        .unwrap_or_default()
+        .replace('\n', " ")
+}
+
+fn is_required(map: &Value, key: &str) -> bool {
+    elements(&map["required"])
+        .iter()
+        .any(|required| required == key)
+}
+
+/// Whether the key is among those of which exactly one is required.
+fn is_alternative(map: &Value, key: &str) -> bool {
+    elements(&map["oneOf"])
+        .iter()
+        .any(|alternative| is_required(alternative, key))
+}
+
+/// Empty if the value is no array.
+fn elements(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[][..], Vec::as_slice)
+}
+
+/// Without the null of a key that may be left out.
+fn without_null(schema: &Value) -> &Value {
+    match elements(&schema["anyOf"]) {
+        [inner, null] if null["type"] == "null" => inner,
+        _ => schema,
+    }
+}
+
+fn known_type_name(schema: &Value) -> Option<&'static str> {
+    let definition = referenced_name(schema)?;
+    TYPE_NAMES
+        .iter()
+        .find(|(known, _)| *known == definition)
+        .map(|(_, name)| *name)
+}
+
+fn type_name(schema: &Value, defs: &Value) -> String {
+    if let Some(known) = known_type_name(schema) {
+        return known.to_owned();
+    }
+    let schema = resolve(schema, defs);
+    let kind = schema["type"]
+        .as_array()
+        .and_then(|kinds| kinds.first())
+        .unwrap_or(&schema["type"]);
+    match kind.as_str() {
+        Some("string") => "text".into(),
+        Some("boolean") => "boolean".into(),
+        Some("integer") => "number".into(),
+        Some("array") => format!("list: {}", type_name(&schema["items"], defs)),
+        Some("object") => "map".into(),
+        _ if schema.get("oneOf").is_some() => "word".into(),
+        _ => "text".into(),
+    }
+}

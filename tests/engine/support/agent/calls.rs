@@ -1,0 +1,296 @@
+//! How a fake agent answers each call.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use joinder::agent::{Call, CallResult, Client, Load, MemberChange, Pipe, Reply};
+use joinder::event::upstream::etcd::Failure;
+use joinder::event::{EtcdSample, MemberId, Notice, Usage};
+use joinder::sys::clock::Stamp;
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::inspection;
+use super::nodes::{Nodes, Script};
+use crate::support::kubernetes::Kubernetes;
+use crate::support::store;
+
+/// Handles one call to one node.
+pub(super) struct CallHandler {
+    pub(super) nodes: Nodes,
+    pub(super) node: String,
+    pub(super) address: Option<Ipv4Addr>,
+    pub(super) id: u64,
+    pub(super) replies: mpsc::UnboundedSender<Reply>,
+    pub(super) stop: CancellationToken,
+}
+
+pub(super) fn failed(error: impl Into<String>) -> CallResult {
+    CallResult::Failed { why: error.into() }
+}
+
+pub(super) fn exited(code: i32) -> CallResult {
+    CallResult::Exited {
+        code: Some(code),
+        signal: None,
+    }
+}
+
+pub(super) fn killed_by(signal: i32) -> CallResult {
+    CallResult::Exited {
+        code: None,
+        signal: Some(signal),
+    }
+}
+
+fn done_if_etcd_ran(etcd_ran: bool) -> CallResult {
+    if etcd_ran {
+        CallResult::Done
+    } else {
+        failed("etcd does not run")
+    }
+}
+
+impl CallHandler {
+    pub(super) async fn handle(&self, call: Call) {
+        let is_refused = self
+            .nodes
+            .lock()
+            .refused_calls
+            .is_some_and(|matches| matches(&call));
+        if is_refused {
+            self.reply(failed("out of file descriptors"));
+            return;
+        }
+
+        let result = match call {
+            Call::Hello => CallResult::Hello {
+                version: env!("CARGO_PKG_VERSION").into(),
+                now: self.nodes.now(),
+            },
+            Call::Run { argv, .. } => self.run_command(&argv).await,
+            Call::Cri { .. } | Call::Cancel { .. } | Call::Preload { .. } | Call::Put { .. } => {
+                CallResult::Done
+            }
+            Call::Get { path, .. } => self.get(&path),
+            Call::Watch { every, .. } => self.watch(every).await,
+            Call::Members { .. } => self.list_members(),
+            Call::Change { change, .. } => self.change_members(&change),
+            Call::Spawn { argv, .. } => self.start_etcd(&argv),
+            Call::End { .. } => {
+                done_if_etcd_ran(self.with_cluster(|cluster| cluster.stop_etcd(&self.node)))
+            }
+            Call::Runs { .. } => {
+                done_if_etcd_ran(self.with_cluster(|cluster| cluster.is_etcd_running(&self.node)))
+            }
+            Call::DataHash { revision, .. } => self.hash_data(revision),
+            Call::Metrics => CallResult::Answer {
+                status: 200,
+                body: String::new(),
+            },
+            Call::Meter { every, .. } => self.meter(every).await,
+            Call::Usage => CallResult::Used {
+                usage: Usage::default(),
+            },
+            Call::Proxy => self.run_proxy().await,
+            Call::Disturb { disturb } => self.add_disturbance(disturb),
+            Call::Lift { key } => self.lift_disturbance(&key),
+            Call::Inspect { options } => CallResult::Inspected {
+                inspection: inspection::inspect(&options),
+            },
+            Call::Reach { urls, .. } => CallResult::Reached {
+                neighbour: inspection::reach(&urls),
+            },
+            Call::Load { load } => self.run_client(&load).await,
+            Call::Kept { node, .. } => self.read_store(&node),
+        };
+        self.reply(result);
+    }
+
+    pub(super) fn reply(&self, result: CallResult) {
+        let _ = self.replies.send(Reply {
+            id: self.id,
+            said: result,
+        });
+    }
+
+    pub(super) fn print_to(&self, pipe: Pipe, text: &str) {
+        self.reply(CallResult::Line {
+            pipe,
+            seen: Stamp::now(),
+            text: text.to_owned(),
+            more: false,
+        });
+    }
+
+    pub(super) fn print(&self, text: &str) {
+        self.print_to(Pipe::Out, text);
+    }
+
+    /// Prints a line after some time, as a program does that works.
+    pub(super) async fn print_slowly(&self, text: &str) {
+        sleep(Duration::from_millis(200)).await;
+        self.print(text);
+    }
+
+    pub(super) fn with_cluster<T>(&self, act: impl FnOnce(&mut Kubernetes) -> T) -> T {
+        self.nodes.with_cluster(&self.node, act)
+    }
+
+    pub(super) fn script(&self) -> Option<Script> {
+        self.nodes.lock().scripts.get(&self.node).cloned()
+    }
+
+    fn send_notice(&self, notice: Notice) {
+        self.reply(CallResult::Noticed {
+            seen: Stamp::now(),
+            notice,
+        });
+    }
+
+    fn get(&self, path: &str) -> CallResult {
+        match self.with_cluster(|cluster| cluster.get(&self.node, path)) {
+            Ok((status, body)) => CallResult::Answer { status, body },
+            Err(error) => failed(error),
+        }
+    }
+
+    fn list_members(&self) -> CallResult {
+        match self.with_cluster(|cluster| cluster.members_from_voter(&self.node)) {
+            Ok(members) => CallResult::Members { members },
+            Err(error) => failed(error),
+        }
+    }
+
+    fn change_members(&self, change: &MemberChange) -> CallResult {
+        match self.with_cluster(|cluster| cluster.change(change)) {
+            Ok(members) => CallResult::Members { members },
+            Err(error) => CallResult::Refused {
+                why: error.to_owned(),
+                failure: Failure::refused(9, error),
+            },
+        }
+    }
+
+    fn start_etcd(&self, argv: &[String]) -> CallResult {
+        // one that fails has ended before the first sample
+        if !matches!(self.script(), Some(Script::Fails(_))) {
+            self.with_cluster(|cluster| cluster.start_etcd(&self.node, argv));
+        }
+        CallResult::Done
+    }
+
+    fn hash_data(&self, revision: Option<u64>) -> CallResult {
+        if let Err(error) = self.with_cluster(|cluster| cluster.members_from_voter(&self.node)) {
+            return failed(error);
+        }
+
+        let hash = self.nodes.lock().hashes.get(&self.node).copied();
+        self.send_notice(Notice::DataHash {
+            member: MemberId(1),
+            revision: revision.unwrap_or(100),
+            compacted: 0,
+            hash: hash.unwrap_or(0x600d),
+        });
+        CallResult::Done
+    }
+
+    fn read_store(&self, node: &str) -> CallResult {
+        match self
+            .with_cluster(|cluster| cluster.store(&self.node).map(|store| store.read_all(node)))
+        {
+            Ok(contents) => CallResult::Kept { kept: contents },
+            Err(error) => failed(error),
+        }
+    }
+
+    /// Calls the store, one call after the other.
+    async fn run_client(&self, load: &Load) -> CallResult {
+        let uses_api = matches!(
+            load.client,
+            Client::ApiWriter { .. } | Client::ApiReader { .. }
+        );
+        let mut number = load.from;
+        loop {
+            let answer = self.with_cluster(|cluster| {
+                let store = if uses_api {
+                    cluster.store_by_api()
+                } else {
+                    cluster.store(&self.node)
+                };
+                store.map(|store| store.call(load, number))
+            });
+            let call = answer.unwrap_or_else(|error| store::failed_call(load, number, error));
+            self.reply(CallResult::Called { call });
+            number += 1;
+
+            tokio::select! {
+                () = self.stop.cancelled() => return CallResult::Done,
+                () = sleep(load.every) => {}
+            }
+        }
+    }
+
+    /// Reports when etcd's manifest is written, and when the Node object appears, which is Ready at once.
+    async fn meter(&self, interval: Duration) -> CallResult {
+        let mut had_manifest = false;
+        let mut was_registered = false;
+        loop {
+            let manifest = self.with_cluster(|cluster| cluster.initial_cluster(&self.node));
+            let has_manifest = manifest.is_some();
+            if !had_manifest && let Some(notice) = manifest {
+                self.send_notice(notice);
+            }
+            had_manifest = has_manifest;
+
+            let is_registered = self.with_cluster(|cluster| cluster.is_registered(&self.node));
+            if is_registered && !was_registered {
+                self.send_notice(Notice::NodeReady);
+            }
+            was_registered = is_registered;
+
+            // the real agent also checks these more often than it measures
+            tokio::select! {
+                () = self.stop.cancelled() => return CallResult::Done,
+                () = sleep(interval / 10) => {}
+            }
+        }
+    }
+
+    /// Reports each change, without the real agent's heartbeat.
+    async fn watch(&self, interval: Duration) -> CallResult {
+        let mut previous = None;
+        loop {
+            let sample = self.sample();
+            if previous
+                .as_ref()
+                .is_none_or(|previous| sample.differs(previous))
+            {
+                self.reply(CallResult::Sample {
+                    sample: sample.clone(),
+                });
+                previous = Some(sample);
+            }
+
+            tokio::select! {
+                () = self.stop.cancelled() => return CallResult::Done,
+                () = sleep(interval) => {}
+            }
+        }
+    }
+
+    fn sample(&self) -> EtcdSample {
+        let mut sample = self.with_cluster(|cluster| cluster.sample(&self.node));
+        if let Some(status) = &mut sample.status {
+            let state = self.nodes.lock();
+            if state.leaderless {
+                status.leader = MemberId(0);
+            }
+            if state.alarms.contains(&self.node) {
+                status.errors = vec!["memberID:1 alarm:NOSPACE ".into()];
+            }
+        }
+        sample
+    }
+}

@@ -1,0 +1,361 @@
+//! What a joined control plane may and may not do differently from the first one. Each case changes the inspections of the recorded run.
+
+use std::time::Duration;
+
+use joinder::event::inspection::{Content, File, Patch, PatchKind};
+use joinder::event::{Inspection, Judgement, NotCollected, Verdict};
+use joinder::invariant::{Invariant, Invariants};
+use serde_json::json;
+
+use crate::inspections::{
+    certificate, cluster_configuration, container, document, file, inspection, kubeconfig, probes,
+    set_flag,
+};
+use crate::recording::{FIRST, JOINER, judge, recorded};
+
+type Change = fn(&mut Inspection);
+
+const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
+
+/// Bugs that a kubeadm could have: the only invariant that finds each, what it says, and how the joined node looks.
+pub(crate) const FLAWS: &[(Invariant, &str, Change)] = &[
+    (
+        Invariant::SameManifests,
+        "--leader-elect in kube-scheduler.yaml is \"false\", but \"true\"",
+        |node| {
+            set_flag(node, "kube-scheduler", "--leader-elect=false");
+        },
+    ),
+    (
+        Invariant::SameManifests,
+        "--enable-admission-plugins in kube-apiserver.yaml is not set",
+        |node| {
+            set_flag(node, "kube-apiserver", "--enable-admission-plugins");
+        },
+    ),
+    (
+        Invariant::SameManifests,
+        "--unsafe-no-fsync in etcd.yaml",
+        |node| set_flag(node, "etcd", "--unsafe-no-fsync=true"),
+    ),
+    (
+        Invariant::SameManifests,
+        "--advertise-address in kube-apiserver.yaml",
+        |node| {
+            set_flag(node, "kube-apiserver", "--advertise-address=10.213.0.11");
+        },
+    ),
+    (Invariant::SameManifests, "livenessProbe", |node| {
+        container(node, "etcd")["livenessProbe"] = json!(null)
+    }),
+    (Invariant::SameManifests, "spec.priorityClassName", |node| {
+        document(node, "etcd.yaml")["spec"]["priorityClassName"] = json!("low")
+    }),
+    (Invariant::SameKubelet, "rotateCertificates", |node| {
+        document(node, "config.yaml")["rotateCertificates"] = json!(false)
+    }),
+    (Invariant::SameKubelet, "--anonymous-auth", |node| {
+        document(node, "kubeadm-flags.env")["command"]
+            .as_array_mut()
+            .expect("flags")
+            .push(json!("--anonymous-auth=true"));
+    }),
+    (
+        Invariant::SameKubeconfigs,
+        "scheduler.conf leads to https://10.213.0.11:6443",
+        |node| {
+            kubeconfig(node, "scheduler.conf").server = "https://10.213.0.11:6443".into();
+        },
+    ),
+    (Invariant::SameKubeconfigs, "admin.conf leads to", |node| {
+        kubeconfig(node, "admin.conf").server = "https://10.213.0.13:6443".into()
+    }),
+    (
+        Invariant::SameKubeconfigs,
+        "admin.conf also has system:masters among its groups",
+        |node| {
+            kubeconfig(node, "admin.conf")
+                .client
+                .as_mut()
+                .expect("a certificate")
+                .organizations
+                .insert("system:masters".into());
+        },
+    ),
+    (
+        Invariant::SameKubeconfigs,
+        "also has insecure-skip-tls-verify",
+        |node| {
+            kubeconfig(node, "controller-manager.conf")
+                .other_settings
+                .insert("insecure-skip-tls-verify".into());
+        },
+    ),
+    (
+        Invariant::SameCertificates,
+        "apiserver.crt lacks 10.96.0.1",
+        |node| {
+            certificate(node, "apiserver.crt").names.remove("10.96.0.1");
+        },
+    ),
+    (
+        Invariant::SameCertificates,
+        "etcd/peer.crt expires after 2 days",
+        |node| {
+            certificate(node, "etcd/peer.crt").lifetime = Duration::from_hours(48);
+        },
+    ),
+    (
+        Invariant::SameCertificates,
+        "etcd/server.crt lacks client auth",
+        |node| {
+            certificate(node, "etcd/server.crt")
+                .usages
+                .remove("client auth");
+        },
+    ),
+    (
+        Invariant::SameCertificates,
+        "front-proxy-client.crt is not signed by front-proxy-ca.crt",
+        |node| {
+            certificate(node, "front-proxy-client.crt").issuer_key_id =
+                certificate(node, "ca.crt").key_id.clone();
+        },
+    ),
+    (
+        Invariant::SameCertificates,
+        "sa.key has another key",
+        |node| file(node, "sa.key").content = Content::PrivateKey(Some("new".into())),
+    ),
+    (
+        Invariant::SameFiles,
+        "ca.key has mode 644, but 600",
+        |node| file(node, "ca.key").mode = 0o644,
+    ),
+    (Invariant::SameFiles, "/var/lib/etcd has mode 755", |node| {
+        file(node, "etcd").mode = 0o755
+    }),
+    (
+        Invariant::SameFiles,
+        "kube-scheduler.yaml is missing",
+        |node| {
+            node.files
+                .retain(|path, _| !path.ends_with("kube-scheduler.yaml"))
+        },
+    ),
+    (
+        Invariant::SameFiles,
+        "super-admin.conf belongs only on the first",
+        |node| {
+            let copy = File {
+                content: Content::Other,
+                ..file(node, "admin.conf").clone()
+            };
+            node.files
+                .insert("/etc/kubernetes/super-admin.conf".into(), copy);
+        },
+    ),
+    (
+        Invariant::SameLabels,
+        "control-plane among its labels",
+        |node| {
+            node.node_object
+                .as_mut()
+                .expect("a Node")
+                .labels
+                .remove(CONTROL_PLANE);
+        },
+    ),
+    (
+        Invariant::SameLabels,
+        "control-plane:NoSchedule among its taints",
+        |node| node.node_object.as_mut().expect("a Node").taints.clear(),
+    ),
+    (
+        Invariant::EtcdAuth,
+        "without a certificate at https://",
+        |node| {
+            probes(node).listeners.as_mut().expect("sockets")[0]
+                .served_anonymously
+                .push("https".into());
+        },
+    ),
+    (Invariant::EtcdOnDisk, "inside its container", |node| {
+        node.etcd_storage.as_mut().expect("files")[0].on_node = None
+    }),
+    (Invariant::EtcdOnDisk, "removed with its pod", |node| {
+        node.etcd_storage.as_mut().expect("files")[0].on_node =
+            Some("/var/lib/kubelet/pods/1/volumes/db".into());
+    }),
+    (Invariant::EtcdOnDisk, "in memory", |node| {
+        node.etcd_storage.as_mut().expect("files")[0].file_system = "tmpfs".into()
+    }),
+    (Invariant::Reachable, "cannot reach it at", |node| {
+        answer_first(node, Err(NotCollected::because("connection refused")))
+    }),
+    (
+        Invariant::Reachable,
+        "leads to joinder-control-plane-1",
+        |node| answer_first(node, Ok([127, 0, 0, 1].into())),
+    ),
+    (
+        Invariant::ServesWrites,
+        "its etcd does not serve a write",
+        |node| probes(node).etcd_write = Err(NotCollected::because("timeout")),
+    ),
+    (Invariant::ServesWrites, "its API server does not", |node| {
+        probes(node).api_write = Err(NotCollected::because("status 500"))
+    }),
+];
+
+/// Differences that were asked for, each with the change of the joined node.
+const ASKED_FOR: &[(&str, Change)] = &[
+    ("a patch", |node| {
+        add_patch(node, "etcd+json.yaml", "--snapshot-count=5");
+        set_flag(node, "etcd", "--snapshot-count=5");
+    }),
+    ("a flag in the cluster's configuration", |node| {
+        cluster_configuration(node)["scheduler"] =
+            json!({"extraArgs": [{"name": "profiling", "value": "false"}]});
+        set_flag(node, "kube-scheduler", "--profiling=false");
+    }),
+    ("a name in the cluster's configuration", |node| {
+        cluster_configuration(node)["etcd"]["local"]["peerCertSANs"] = json!(["etcd.example"]);
+        certificate(node, "etcd/peer.crt")
+            .names
+            .insert("etcd.example".into());
+    }),
+    ("another lifetime", |node| {
+        cluster_configuration(node)["certificateValidityPeriod"] = json!("48h");
+        certificate(node, "apiserver.crt").lifetime = Duration::from_hours(48);
+    }),
+    ("a setting of all kubelets", |node| {
+        node.inputs.kubelet.as_mut().expect("a configuration")["maxPods"] = json!(50);
+        document(node, "config.yaml")["maxPods"] = json!(50);
+    }),
+    ("no taints", |node| {
+        node.inputs.node.taints = Some([].into());
+        node.node_object.as_mut().expect("a Node").taints.clear();
+    }),
+    ("a skipped phase", |node| {
+        node.inputs
+            .node
+            .skipped_phases
+            .push("control-plane-join/mark-control-plane".into());
+        let object = node.node_object.as_mut().expect("a Node");
+        object.labels.remove(CONTROL_PLANE);
+        object.taints.clear();
+    }),
+    ("another version", |node| {
+        node.inputs.version = Some("v1.37.0".into());
+        set_flag(node, "etcd", "--new-flag=true");
+        container(node, "etcd")["image"] = json!("registry.k8s.io/etcd:3.7.0-0");
+    }),
+    ("the user's own certificate", |node| {
+        file(node, "apiserver.crt").is_new = false;
+        certificate(node, "apiserver.crt").lifetime = Duration::from_hours(48);
+    }),
+];
+
+/// Gives the node a patch that adds a flag.
+fn add_patch(node: &mut Inspection, file: &str, flag: &str) {
+    let body = json!([{"op": "add", "path": "/spec/containers/0/command/-", "value": flag}]);
+    node.inputs.patches.push(Patch {
+        file: file.into(),
+        kind: PatchKind::Json,
+        body,
+    });
+}
+
+/// Changes what the first control plane finds at one of the node's URLs.
+fn answer_first(node: &mut Inspection, answer: Result<std::net::IpAddr, NotCollected>) {
+    let first = probes(node)
+        .neighbours
+        .get_mut(FIRST)
+        .expect("a neighbour")
+        .as_mut()
+        .expect("an answer");
+    *first.reached.values_mut().next().expect("a URL") = answer;
+}
+
+/// The verdicts that are neither a pass nor "not applicable", after these changes of the joined node.
+fn complaints(changes: &[Change]) -> Vec<Judgement> {
+    let mut entries = recorded();
+    for change in changes {
+        change(inspection(&mut entries, JOINER));
+    }
+    judge(&Invariants::default(), &entries)
+        .into_iter()
+        .filter(|judgement| judgement.verdict > Verdict::Pass)
+        .collect()
+}
+
+#[test]
+fn each_flaw_is_named_by_one_invariant() {
+    for (invariant, text, change) in FLAWS {
+        let found = complaints(&[*change]);
+        let [
+            Judgement {
+                name,
+                verdict: Verdict::Fail,
+                saw,
+                ..
+            },
+        ] = &found[..]
+        else {
+            panic!("{text}: {found:?}")
+        };
+        assert!(
+            name == invariant.title() && saw.starts_with(JOINER) && saw.contains(text),
+            "{text}: {found:?}"
+        );
+    }
+}
+
+#[test]
+fn a_difference_that_was_asked_for_is_no_flaw() {
+    for (reason, change) in ASKED_FOR {
+        assert_eq!(complaints(&[*change]), [], "{reason}");
+    }
+}
+
+#[test]
+fn a_difference_that_was_asked_for_excuses_no_other() {
+    let flaws: [Change; 3] = [
+        |node| set_flag(node, "etcd", "--client-cert-auth=false"),
+        |node| set_flag(node, "kube-scheduler", "--leader-elect=false"),
+        |node| file(node, "ca.key").mode = 0o644,
+    ];
+    for (reason, change) in ASKED_FOR {
+        for flaw in flaws {
+            assert_eq!(complaints(&[*change, flaw]).len(), 1, "{reason}");
+        }
+    }
+}
+
+#[test]
+fn a_patch_that_kubeadm_has_applied_only_on_the_first_node_is_a_flaw() {
+    let mut entries = recorded();
+    set_flag(
+        inspection(&mut entries, FIRST),
+        "etcd",
+        "--snapshot-count=5",
+    );
+    for node in [FIRST, JOINER] {
+        add_patch(
+            inspection(&mut entries, node),
+            "etcd+json.yaml",
+            "--snapshot-count=5",
+        );
+    }
+
+    let failed = judge(&Invariants::default(), &entries).remove(0);
+
+    assert!(
+        failed.verdict == Verdict::Fail
+            && failed
+                .saw
+                .starts_with(&format!("{JOINER}: --snapshot-count")),
+        "{failed:?}"
+    );
+}
